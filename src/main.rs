@@ -7,7 +7,7 @@ mod name_lookup;
 use oncelog_config::BuildFacts;
 
 fn main() -> std::process::ExitCode {
-    oncelog_cli::main(&oncelog_cli::Program {
+    oncelog_cli::main(&oncelog_cli::ProgramHooks {
         build: BuildFacts { revision: env!("BUILT_FROM_REVISION"), rustc: env!("BUILT_WITH_RUSTC") },
         is_optimized: env!("BUILT_WITH_OPT_LEVEL") != "0",
         #[cfg(target_env = "gnu")]

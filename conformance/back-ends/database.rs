@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use oncelog_backends::postgres::Database;
-use oncelog_cluster::backend::{Identity, Unavailable};
+use oncelog_backends::postgres::PostgresDatabase;
+use oncelog_cluster::backend::{ClusterIdentity, Unavailable};
 use oncelog_test_support::child::{free_port, now};
 use oncelog_test_support::servers::{Postgres, Standby};
 use tempfile::TempDir;
@@ -13,7 +13,7 @@ use crate::{Certificates, SECRET, assert_no_secret, assert_says, check, in_async
 
 pub(crate) fn all() {
     let mut servers = Postgres::start(Standby::None);
-    let database = Database::new(&servers.url(), None).unwrap();
+    let database = PostgresDatabase::new(&servers.url(), None).unwrap();
     check("a wrong host, password or database is explained", || logins(&servers));
     check("a role needs the database, or a schema made for it", || rights(&servers));
     check("an unknown schema and a read-only server are refused", || refusals(&mut servers, &database));
@@ -23,14 +23,14 @@ pub(crate) fn all() {
     check("async code may create and drop a connection", || {
         let url = format!("{}?sslmode=disable", servers.url());
         let mut journal = None;
-        in_async_code(|| journal = Some(Database::new(&url, None).unwrap().journal()));
+        in_async_code(|| journal = Some(PostgresDatabase::new(&url, None).unwrap().journal()));
         journal.as_mut().unwrap().identity().unwrap();
         in_async_code(|| drop(journal));
     });
 }
 
-pub(crate) fn identity(url: &str, ca_file: Option<&Path>) -> Result<Option<Identity>, Unavailable> {
-    let database = Database::new(url, ca_file).map_err(Unavailable::lasting)?;
+pub(crate) fn identity(url: &str, ca_file: Option<&Path>) -> Result<Option<ClusterIdentity>, Unavailable> {
+    let database = PostgresDatabase::new(url, ca_file).map_err(Unavailable::lasting)?;
     assert_no_secret(&format!("{database:?} {}", database.describe()));
     database.journal().identity()
 }
@@ -57,7 +57,7 @@ fn logins(servers: &Postgres) {
 
 fn rights(servers: &Postgres) {
     servers.primary.sql(&format!("CREATE ROLE guest LOGIN PASSWORD '{SECRET}'"));
-    let guest = Database::new(&format!("postgres://guest:{SECRET}@{}/oncelog", servers.hosts()), None).unwrap();
+    let guest = PostgresDatabase::new(&format!("postgres://guest:{SECRET}@{}/oncelog", servers.hosts()), None).unwrap();
     assert!(!guest.inspect().unwrap().may_create_schema);
     assert_says(
         guest.journal().create("id", &row_at(START)),
@@ -71,7 +71,7 @@ fn rights(servers: &Postgres) {
     servers.primary.sql("DROP SCHEMA oncelog CASCADE");
 }
 
-fn refusals(servers: &mut Postgres, database: &Database) {
+fn refusals(servers: &mut Postgres, database: &PostgresDatabase) {
     let mut journal = database.journal();
     assert_says(journal.bounds(), &["holds no cluster"]);
     reset(&mut *journal);
@@ -89,7 +89,7 @@ fn refusals(servers: &mut Postgres, database: &Database) {
     append(&mut *journal, START, 0);
 }
 
-fn held_table(servers: &Postgres, database: &Database) {
+fn held_table(servers: &Postgres, database: &PostgresDatabase) {
     let mut journal = database.journal();
     reset(&mut *journal);
     let sleeping = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
@@ -105,7 +105,7 @@ fn held_table(servers: &Postgres, database: &Database) {
     assert_eq!(journal.trim(START), Ok(true));
 }
 
-fn silence(servers: &mut Postgres, database: &Database) {
+fn silence(servers: &mut Postgres, database: &PostgresDatabase) {
     let mut journal = database.journal();
     reset(&mut *journal);
     servers.primary.pause();
@@ -131,16 +131,16 @@ fn tls(servers: &mut Postgres) {
     servers.primary.offer_tls(&certificates.server, &certificates.key);
     for mode in ["prefer", "require", "verify-full&channel_binding=require"] {
         let url = format!("{url}?sslmode={mode}");
-        assert!(Database::new(&url, Some(&right)).unwrap().inspect().unwrap().uses_tls);
+        assert!(PostgresDatabase::new(&url, Some(&right)).unwrap().inspect().unwrap().uses_tls);
         assert_says(identity(&url, Some(&wrong)), &["unknown CA", "cluster.database_ca_file"]);
         assert_says(identity(&url, None), &["cluster.database_ca_file"]);
     }
-    assert!(!Database::new(&format!("{url}?sslmode=disable"), None).unwrap().inspect().unwrap().uses_tls);
+    assert!(!PostgresDatabase::new(&format!("{url}?sslmode=disable"), None).unwrap().inspect().unwrap().uses_tls);
     assert_says(identity(&url.replace("127.0.0.1", "localhost"), Some(&right)), &["certificate for another name"]);
     let no_ca = write_file(folder.path(), "key", SECRET);
     assert_says(identity(&url, Some(&no_ca)), &["cluster.database_ca_file", "PEM"]);
 
-    let mut journal = Database::new(&url, Some(&right)).unwrap().journal();
+    let mut journal = PostgresDatabase::new(&url, Some(&right)).unwrap().journal();
     reset(&mut *journal);
     let mut row = successor(START, 1, 0);
     row.body = crate::objects::noise(4 << 20);

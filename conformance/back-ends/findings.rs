@@ -1,8 +1,8 @@
 //! What a broker finds out about a server that works, but not as it should.
 
-use oncelog_backends::postgres::Database;
-use oncelog_cluster::backend::Row;
-use oncelog_cluster::findings::{DatabaseNeeds, Finding};
+use oncelog_backends::postgres::PostgresDatabase;
+use oncelog_cluster::backend::FrameRow;
+use oncelog_cluster::findings::{DatabaseNeeds, ServiceFinding};
 use oncelog_test_support::child::eventually;
 use oncelog_test_support::servers::{Pooler, Postgres, PostgresServer, Standby};
 
@@ -17,7 +17,7 @@ const JOURNAL_MIB: u64 = 2_048;
 
 pub(crate) fn all() {
     let mut servers = Postgres::start(Standby::None);
-    let database = Database::new(&servers.url(), None).unwrap();
+    let database = PostgresDatabase::new(&servers.url(), None).unwrap();
     check("no cluster is created where commits can be lost", || new_cluster(&mut servers.primary, &database));
     check("settings that endanger records are found", || settings(&mut servers.primary, &database));
     check("a pooler in transaction mode is refused, and gets no setting", || poolers(&servers));
@@ -25,13 +25,13 @@ pub(crate) fn all() {
     check("a warning of wraparound fails no commit", || wraparound(&mut servers.primary, &database));
 }
 
-fn found(database: &Database) -> Vec<Finding> {
+fn found(database: &PostgresDatabase) -> Vec<ServiceFinding> {
     database.inspect().unwrap().findings(DatabaseNeeds { standby: false, fsync: true })
 }
 
-fn new_cluster(server: &mut PostgresServer, database: &Database) {
+fn new_cluster(server: &mut PostgresServer, database: &PostgresDatabase) {
     let create = |standby, fsync| {
-        let first = Row { at: START, body: "first".into() };
+        let first = FrameRow { at: START, body: "first".into() };
         database.clone().needing(Some(DatabaseNeeds { standby, fsync })).journal().create("id", &first)
     };
     assert_says(create(true, true), &["no synchronous standby", "for a trial"]);
@@ -42,12 +42,12 @@ fn new_cluster(server: &mut PostgresServer, database: &Database) {
     server.set("fsync", "on");
 }
 
-fn settings(server: &mut PostgresServer, database: &Database) {
+fn settings(server: &mut PostgresServer, database: &PostgresDatabase) {
     for (name, wrong, right, finding) in [
-        ("fsync", "off", "on", Finding::FsyncOff),
-        ("log_min_duration_statement", "10s", "-1", Finding::RecordsInLog),
-        ("log_statement", "mod", "none", Finding::RecordsInLog),
-        ("synchronous_standby_names", "absent", "", Finding::StandbyAway),
+        ("fsync", "off", "on", ServiceFinding::FsyncOff),
+        ("log_min_duration_statement", "10s", "-1", ServiceFinding::RecordsInLog),
+        ("log_statement", "mod", "none", ServiceFinding::RecordsInLog),
+        ("synchronous_standby_names", "absent", "", ServiceFinding::StandbyAway),
     ] {
         assert_eq!(found(database), []);
         server.set(name, wrong);
@@ -59,7 +59,7 @@ fn settings(server: &mut PostgresServer, database: &Database) {
 fn poolers(servers: &Postgres) {
     for settings in ["pool_mode=transaction", "pool_mode=transaction\nserver_round_robin=1", "pool_mode=statement"] {
         let pooler = Pooler::start(&servers.primary, settings);
-        let database = Database::new(&pooler.url(), None).unwrap();
+        let database = PostgresDatabase::new(&pooler.url(), None).unwrap();
         for _ in 0..3 {
             assert_says(database.inspect(), &["pooler in transaction mode"]);
             assert_says(database.journal().identity(), &["pooler in transaction mode"]);
@@ -67,7 +67,7 @@ fn poolers(servers: &Postgres) {
         assert_ne!(servers.primary.psql(&pooler.url(), &[], "SHOW search_path").unwrap(), "pg_catalog");
     }
     let pooler = Pooler::start(&servers.primary, "pool_mode=session");
-    let database = Database::new(&pooler.url(), None).unwrap();
+    let database = PostgresDatabase::new(&pooler.url(), None).unwrap();
     let mut journal = database.journal();
     reset(&mut *journal);
     append(&mut *journal, START, 0);
@@ -81,24 +81,24 @@ fn write_wal(server: &PostgresServer, mib: u64) {
     }
 }
 
-fn slots(server: &mut PostgresServer, database: &Database) {
+fn slots(server: &mut PostgresServer, database: &PostgresDatabase) {
     server.set("min_wal_size", "32MB");
     server.set("max_wal_size", "32MB");
     server.set("max_slot_wal_keep_size", "-1");
     server.sql("CHECKPOINT");
     server.sql("SELECT pg_create_physical_replication_slot('away', true)");
-    assert_eq!(found(database), [Finding::UnlimitedSlots]);
+    assert_eq!(found(database), [ServiceFinding::UnlimitedSlots]);
     write_wal(server, 80);
-    assert_eq!(found(database), [Finding::SlotHoldsWal("away".to_owned()), Finding::UnlimitedSlots]);
+    assert_eq!(found(database), [ServiceFinding::SlotHoldsWal("away".to_owned()), ServiceFinding::UnlimitedSlots]);
     server.set("max_slot_wal_keep_size", "16MB");
     server.sql("CHECKPOINT");
-    assert_eq!(found(database), [Finding::SlotLost("away".to_owned())]);
+    assert_eq!(found(database), [ServiceFinding::SlotLost("away".to_owned())]);
     server.sql("SELECT pg_drop_replication_slot('away')");
     assert_eq!(found(database), []);
 }
 
 /// A forgotten slot keeps vacuum from freezing the catalog, while the counter is moved on by weeks of load.
-fn wraparound(server: &mut PostgresServer, database: &Database) {
+fn wraparound(server: &mut PostgresServer, database: &PostgresDatabase) {
     server.sql_in("postgres", "ALTER SYSTEM SET wal_level = logical").unwrap();
     server.shut_down();
     server.start();
@@ -111,7 +111,7 @@ fn wraparound(server: &mut PostgresServer, database: &Database) {
     eventually("a new connection", || journal.identity().ok());
     (0..3).fold(START, |at, _| append(&mut *journal, at, 0));
     assert!(server.log().contains("must be vacuumed"), "the server has not warned");
-    assert!(found(database).contains(&Finding::OldTransactionIds));
+    assert!(found(database).contains(&ServiceFinding::OldTransactionIds));
 }
 
 /// Returns a size of the example in MiB, at the scale of the test.
@@ -128,7 +128,7 @@ fn configure(server: &mut PostgresServer) {
 }
 
 /// Writes the WAL of a day at 1 MiB/s, with commits between, while the slot `away` has no standby.
-fn outlast_a_day(server: &PostgresServer, database: &Database, away: &str) {
+fn outlast_a_day(server: &PostgresServer, database: &PostgresDatabase, away: &str) {
     let mut journal = database.journal();
     let mut last = eventually("the journal", || journal.bounds().ok()).last;
     let room_mib = example_mib("size").unwrap() - JOURNAL_MIB / SCALE;
@@ -143,7 +143,7 @@ fn outlast_a_day(server: &PostgresServer, database: &Database, away: &str) {
         seen.extend(found(database));
     }
     seen.dedup();
-    assert_eq!(seen, [Finding::SlotHoldsWal(away.to_owned()), Finding::SlotLost(away.to_owned())]);
+    assert_eq!(seen, [ServiceFinding::SlotHoldsWal(away.to_owned()), ServiceFinding::SlotLost(away.to_owned())]);
 }
 
 /// Three servers as CloudNativePG sets them up: a slot for each standby, and any one of them confirms.
@@ -152,7 +152,7 @@ pub(crate) fn cloudnativepg() {
         let mut servers = Postgres::start(Standby::Synchronous);
         let second = servers.primary.add_standby("second");
         configure(&mut servers.primary);
-        let database = Database::new(&servers.url(), None).unwrap();
+        let database = PostgresDatabase::new(&servers.url(), None).unwrap();
         reset(&mut *database.journal());
         assert_eq!(database.inspect().unwrap().findings(DatabaseNeeds { standby: true, fsync: true }), []);
         (servers, second, database)

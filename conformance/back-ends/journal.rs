@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use oncelog_cluster::backend::{Halt, Identity, Member, Position, READ_BYTES, Row, SharedJournal};
+use oncelog_cluster::backend::{
+    ClusterIdentity, FramePosition, FrameRow, HaltReason, READ_BYTES, RosterRow, SharedJournal,
+};
 use oncelog_test_support::child::{eventually, now};
 
 use crate::{SECRET, check};
@@ -12,7 +14,7 @@ use crate::{SECRET, check};
 /// Opens another connection to the same database.
 pub(crate) type Connect<'a> = &'a (dyn Fn() -> Box<dyn SharedJournal> + Sync);
 
-pub(crate) const START: Position = Position { number: 0, writer: i64::MIN, lap: 0 };
+pub(crate) const START: FramePosition = FramePosition { number: 0, writer: i64::MIN, lap: 0 };
 
 /// The database must be empty.
 pub(crate) fn all(connect: Connect<'_>) {
@@ -25,16 +27,16 @@ pub(crate) fn all(connect: Connect<'_>) {
     check("racing writers that trim never fork the chain", || race(connect));
 }
 
-pub(crate) fn row_at(at: Position) -> Row {
-    Row { at, body: Bytes::from(format!("{SECRET} \0\\'$$ {at:?}")) }
+pub(crate) fn row_at(at: FramePosition) -> FrameRow {
+    FrameRow { at, body: Bytes::from(format!("{SECRET} \0\\'$$ {at:?}")) }
 }
 
-pub(crate) fn successor(after: Position, writer: i64, lap: i64) -> Row {
-    row_at(Position { number: after.number + 1, writer, lap })
+pub(crate) fn successor(after: FramePosition, writer: i64, lap: i64) -> FrameRow {
+    row_at(FramePosition { number: after.number + 1, writer, lap })
 }
 
 #[track_caller]
-pub(crate) fn append(journal: &mut dyn SharedJournal, after: Position, lap: i64) -> Position {
+pub(crate) fn append(journal: &mut dyn SharedJournal, after: FramePosition, lap: i64) -> FramePosition {
     let row = successor(after, 1, lap);
     assert_eq!(journal.append(after, &row), Ok(true));
     row.at
@@ -50,20 +52,20 @@ fn creation(connect: Connect<'_>) {
     assert!(
         journal.bounds().is_err()
             && journal.announce(None, false).is_err()
-            && journal.halt(&Halt::Loss("why".to_owned())).is_err()
+            && journal.halt(&HaltReason::Loss("why".to_owned())).is_err()
     );
     let id = |writer: i64| format!("it's $$ \\ é {writer}");
     std::thread::scope(|scope| {
         for writer in 0..4 {
             // A call may time out while it waits for the winner.
-            let first = row_at(Position { writer, ..START });
+            let first = row_at(FramePosition { writer, ..START });
             scope.spawn(move || eventually("a creation", || connect().create(&id(writer), &first).ok()));
         }
     });
     let bounds = journal.bounds().unwrap();
     assert_eq!(bounds.first, bounds.last);
-    assert_eq!(journal.identity(), Ok(Some(Identity { id: id(bounds.first.writer), halted: None })));
-    assert_eq!(journal.read(Position { number: -1, ..START }), Ok(vec![row_at(bounds.first)]));
+    assert_eq!(journal.identity(), Ok(Some(ClusterIdentity { id: id(bounds.first.writer), halted: None })));
+    assert_eq!(journal.read(FramePosition { number: -1, ..START }), Ok(vec![row_at(bounds.first)]));
     journal.create("later", &row_at(START)).unwrap();
     assert_eq!(journal.contains(START), Ok(false));
 }
@@ -71,11 +73,11 @@ fn creation(connect: Connect<'_>) {
 fn appends(journal: &mut dyn SharedJournal) {
     reset(journal);
     let first = append(journal, START, 0);
-    let stranger = Position { writer: 2, ..first };
-    for (after, writer) in [(START, 1), (START, 2), (stranger, 2), (Position { number: 5, ..first }, 1)] {
+    let stranger = FramePosition { writer: 2, ..first };
+    for (after, writer) in [(START, 1), (START, 2), (stranger, 2), (FramePosition { number: 5, ..first }, 1)] {
         assert_eq!(journal.append(after, &successor(after, writer, 0)), Ok(false), "{after:?}");
     }
-    let empty = Row { body: Bytes::new(), ..successor(first, i64::MAX, 0) };
+    let empty = FrameRow { body: Bytes::new(), ..successor(first, i64::MAX, 0) };
     assert_eq!(journal.append(first, &empty), Ok(true));
     assert_eq!(journal.read(START), Ok(vec![row_at(first), empty.clone()]));
     assert_eq!(journal.read(empty.at), Ok(Vec::new()));
@@ -89,7 +91,7 @@ fn large_reads(journal: &mut dyn SharedJournal) {
     let mut rows = vec![row_at(START)];
     for (fill, bytes) in [(1, READ_BYTES - 10), (2, 10), (3, 1), (4, READ_BYTES + 1), (5, 1)] {
         let after = rows.last().unwrap().at;
-        rows.push(Row { body: vec![fill; bytes].into(), ..successor(after, 1, 0) });
+        rows.push(FrameRow { body: vec![fill; bytes].into(), ..successor(after, 1, 0) });
         assert_eq!(journal.append(after, rows.last().unwrap()), Ok(true));
     }
     for (after, last) in [(0, 2), (2, 3), (3, 4), (4, 5)] {
@@ -103,7 +105,7 @@ fn ring(journal: &mut dyn SharedJournal) {
     let (mut ends, mut at) = (Vec::new(), START);
     for lap in 0..7 {
         let within = append(journal, at, lap);
-        assert_eq!(journal.trim(Position { writer: 2, ..within }), Ok(false));
+        assert_eq!(journal.trim(FramePosition { writer: 2, ..within }), Ok(false));
         assert_eq!(journal.trim(within), Ok(true));
         at = append(journal, within, lap + 1);
         // The frame that raises the lap is the last of its table, so a rival collides with it.
@@ -121,15 +123,15 @@ fn ring(journal: &mut dyn SharedJournal) {
     }
     assert_eq!(journal.bounds(), Ok(before));
 
-    let restored = Position { number: 1 << 32, writer: 9, lap: 2 };
+    let restored = FramePosition { number: 1 << 32, writer: 9, lap: 2 };
     journal.recreate("id", &row_at(restored)).unwrap();
     assert_eq!(journal.trim(last), Ok(false));
     assert_eq!(journal.bounds().unwrap().first, restored);
     append(journal, restored, 2);
 }
 
-pub(crate) fn member(node: i32, writer: i64, body: &'static str) -> Member {
-    Member { node, writer, body: Bytes::from(body) }
+pub(crate) fn member(node: i32, writer: i64, body: &'static str) -> RosterRow {
+    RosterRow { node, writer, body: Bytes::from(body) }
 }
 
 fn members(journal: &mut dyn SharedJournal) {
@@ -143,17 +145,17 @@ fn members(journal: &mut dyn SharedJournal) {
     {
         assert_eq!(journal.announce(Some(me), leads).unwrap().members, [holder.clone(), second.clone()]);
     }
-    journal.halt(&Halt::Loss("it's the first".to_owned())).unwrap();
-    journal.halt(&Halt::Loss("the second".to_owned())).unwrap();
-    assert_eq!(journal.identity().unwrap().unwrap().halted, Some(Halt::Loss("it's the first".to_owned())));
-    assert_eq!(journal.announce(None, false).unwrap().halted, Some(Halt::Loss("it's the first".to_owned())));
+    journal.halt(&HaltReason::Loss("it's the first".to_owned())).unwrap();
+    journal.halt(&HaltReason::Loss("the second".to_owned())).unwrap();
+    assert_eq!(journal.identity().unwrap().unwrap().halted, Some(HaltReason::Loss("it's the first".to_owned())));
+    assert_eq!(journal.announce(None, false).unwrap().halted, Some(HaltReason::Loss("it's the first".to_owned())));
     journal.recreate("other", &row_at(START)).unwrap();
-    assert_eq!(journal.identity(), Ok(Some(Identity { id: "other".to_owned(), halted: None })));
+    assert_eq!(journal.identity(), Ok(Some(ClusterIdentity { id: "other".to_owned(), halted: None })));
     assert_eq!(journal.announce(None, false).unwrap().members, []);
 }
 
 /// The present members, and the absent ones.
-fn rows(journal: &mut dyn SharedJournal) -> (Vec<Member>, Vec<Member>) {
+fn rows(journal: &mut dyn SharedJournal) -> (Vec<RosterRow>, Vec<RosterRow>) {
     journal.announce(None, false).map(|roster| (roster.members, roster.absent)).unwrap()
 }
 
@@ -199,7 +201,7 @@ fn race(connect: Connect<'_>) {
 
 fn race_once(connect: Connect<'_>) -> usize {
     reset(&mut *connect());
-    let confirmed: Vec<(Position, Position)> = std::thread::scope(|scope| {
+    let confirmed: Vec<(FramePosition, FramePosition)> = std::thread::scope(|scope| {
         let writers: Vec<_> =
             (1..=RACING_WRITERS).map(|writer| scope.spawn(move || write(&mut *connect(), writer))).collect();
         writers.into_iter().flat_map(|writer| writer.join().unwrap()).collect()
@@ -219,7 +221,7 @@ fn race_once(connect: Connect<'_>) -> usize {
 }
 
 /// Returns the confirmed appends. It pauses between a trim and the next append, and then goes on as if it still led.
-fn write(journal: &mut dyn SharedJournal, writer: i64) -> Vec<(Position, Position)> {
+fn write(journal: &mut dyn SharedJournal, writer: i64) -> Vec<(FramePosition, FramePosition)> {
     let (began, mut confirmed, mut at) = (now(), Vec::new(), START);
     for turn in writer.. {
         if at.lap >= LAST_LAP || began.elapsed() > Duration::from_secs(30) {

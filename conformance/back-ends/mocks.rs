@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use oncelog_backends::bucket::Credentials;
+use oncelog_backends::bucket::S3KeySource;
 use oncelog_test_support::child::{now, until};
 use oncelog_test_support::servers::{Postgres, Seaweed};
 use rustls::pki_types::pem::PemObject;
@@ -147,7 +147,7 @@ fn bucket_tls() {
         let file = write_file(folder.path(), "ca.crt", ca);
         let variables =
             [("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", SECRET), ("AWS_CA_BUNDLE", file.to_str().unwrap())];
-        objects::open(URL, Some(&format!("https://{address}")), Credentials::Keys, &variables).list("id")
+        objects::open(URL, Some(&format!("https://{address}")), S3KeySource::Keys, &variables).list("id")
     };
     assert_eq!(list(&address, &certificates.ca), Ok(Vec::new()));
     assert_says(list(&address, &Certificates::new("wrong").ca), &["no known CA", "AWS_CA_BUNDLE"]);
@@ -199,23 +199,23 @@ fn temporary_keys() {
         objects::open(URL, Some(&endpoint), credentials, &variables).list("id")
     };
     ["right", "wrong"].iter().for_each(|name| drop(write_file(folder.path(), name, &format!("{SECRET}-{name}"))));
-    assert_eq!(list(Credentials::WebIdentity, "right"), Ok(Vec::new()));
-    assert_says(list(Credentials::WebIdentity, "wrong"), &["cluster.bucket_credentials", "InvalidIdentityToken"]);
-    assert_says(list(Credentials::WebIdentity, "missing"), &["cluster.bucket_credentials", "token file"]);
-    assert_says(list(Credentials::Keys, "right"), &["denies"]);
+    assert_eq!(list(S3KeySource::WebIdentity, "right"), Ok(Vec::new()));
+    assert_says(list(S3KeySource::WebIdentity, "wrong"), &["cluster.bucket_credentials", "InvalidIdentityToken"]);
+    assert_says(list(S3KeySource::WebIdentity, "missing"), &["cluster.bucket_credentials", "token file"]);
+    assert_says(list(S3KeySource::Keys, "right"), &["denies"]);
     assert_eq!(asked.load(Ordering::Relaxed), 0, "the metadata service was asked without having been chosen");
-    assert_eq!(list(Credentials::Instance, "wrong"), Ok(Vec::new()));
+    assert_eq!(list(S3KeySource::Instance, "wrong"), Ok(Vec::new()));
 }
 
 fn failed_renewals() {
-    failed_renewal(Credentials::WebIdentity, response("400 Bad Request", "<Code>ExpiredTokenException</Code>"));
-    failed_renewal(Credentials::WebIdentity, response("200 OK", "<html>a proxy's page</html>"));
-    failed_renewal(Credentials::Instance, response("429 Too Many Requests", ""));
-    failed_renewal(Credentials::Instance, String::new());
+    failed_renewal(S3KeySource::WebIdentity, response("400 Bad Request", "<Code>ExpiredTokenException</Code>"));
+    failed_renewal(S3KeySource::WebIdentity, response("200 OK", "<html>a proxy's page</html>"));
+    failed_renewal(S3KeySource::Instance, response("429 Too Many Requests", ""));
+    failed_renewal(S3KeySource::Instance, String::new());
 }
 
 /// Keys have numbers, and the service fails while its number is 0. Their date makes a renewal due at every call.
-fn failed_renewal(credentials: Credentials, failure: String) {
+fn failed_renewal(credentials: S3KeySource, failure: String) {
     const DUE: &str = "2001-01-01T00:00:00Z";
     let issued = Arc::new(AtomicU32::new(1));
     let valid = Arc::new(AtomicU32::new(1));

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, Credentials};
-use oncelog_cluster::backend::{Listed, Objects};
+use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, S3KeySource};
+use oncelog_cluster::backend::{BucketObjects, ListedObject};
 use tempfile::TempDir;
 
 use crate::{assert_says, check, write_file};
 
 /// The bucket must be empty, and is so again afterwards.
-pub(crate) fn all(bucket: &dyn Objects) {
+pub(crate) fn all(bucket: &dyn BucketObjects) {
     check("objects and their ranges are read back", || ranges(bucket));
     check("listings are sorted, and end at their folder", || listings(bucket));
     check("a listing and a deletion have more than a thousand names", || many(bucket));
@@ -21,9 +21,9 @@ pub(crate) fn all(bucket: &dyn Objects) {
 pub(crate) fn open(
     url: &str,
     endpoint: Option<&str>,
-    credentials: Credentials,
+    credentials: S3KeySource,
     variables: &[(&str, &str)],
-) -> Arc<dyn Objects> {
+) -> Arc<dyn BucketObjects> {
     let env = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
     let policy = BucketPolicy::NONE;
     bucket::open(&BucketSettings { url, endpoint, region: None, credentials, keys_file: None, policy, env: &env })
@@ -39,7 +39,7 @@ pub(crate) fn noise(bytes: usize) -> Bytes {
 
 /// Asserts that every call fails with these words, and that none looks like an empty bucket.
 #[track_caller]
-pub(crate) fn assert_all_say(bucket: &dyn Objects, parts: &[&str]) {
+pub(crate) fn assert_all_say(bucket: &dyn BucketObjects, parts: &[&str]) {
     assert_says(bucket.put("id/data/1", Bytes::from("x")), parts);
     assert_says(bucket.get("id/data/1", None), parts);
     assert_says(bucket.get("id/data/1", Some(0..1)), parts);
@@ -49,11 +49,11 @@ pub(crate) fn assert_all_say(bucket: &dyn Objects, parts: &[&str]) {
     assert_says(bucket.delete(&["id/data/1".to_owned()]), parts);
 }
 
-fn delete(bucket: &dyn Objects, names: &[&str]) {
+fn delete(bucket: &dyn BucketObjects, names: &[&str]) {
     bucket.delete(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>()).unwrap();
 }
 
-fn ranges(bucket: &dyn Objects) {
+fn ranges(bucket: &dyn BucketObjects) {
     assert_eq!(bucket.get("id/data/1", None), Ok(None));
     // A retry after a lost answer stores an object again.
     (0..2).for_each(|_| bucket.put("id/data/1", Bytes::from("0123456789")).unwrap());
@@ -77,11 +77,11 @@ fn ranges(bucket: &dyn Objects) {
     assert_eq!(bucket.get("id/data/1", None), Ok(None));
 }
 
-fn listings(bucket: &dyn Objects) {
+fn listings(bucket: &dyn BucketObjects) {
     assert_eq!((bucket.list("a/data"), bucket.folders()), (Ok(Vec::new()), Ok(Vec::new())));
     let names = ["a-b/data/1", "a/data/2", "a/data/10", "a/data/1-x", "a/data/1/deep", "a/data2/1", "_Z/x", "top"];
     names.iter().for_each(|name| bucket.put(name, Bytes::from(*name)).unwrap());
-    let listed = |name: &str| Listed { name: name.to_owned(), bytes: ("a/data/".len() + name.len()) as u64 };
+    let listed = |name: &str| ListedObject { name: name.to_owned(), bytes: ("a/data/".len() + name.len()) as u64 };
     assert_eq!(bucket.list("a/data"), Ok(["1-x", "1/deep", "10", "2"].map(listed).to_vec()));
     assert_eq!(bucket.list("a/dat"), Ok(Vec::new()));
     assert_eq!(bucket.folders().unwrap(), ["_Z", "a", "a-b"]);
@@ -90,7 +90,7 @@ fn listings(bucket: &dyn Objects) {
     delete(bucket, &names);
 }
 
-fn many(bucket: &dyn Objects) {
+fn many(bucket: &dyn BucketObjects) {
     let names: Vec<String> = (0..1_010).map(|n| format!("id/many/{n:020}")).collect();
     std::thread::scope(|scope| {
         for share in names.chunks(130) {
@@ -116,7 +116,7 @@ fn many(bucket: &dyn Objects) {
     assert_eq!(bucket.list("id/many"), Ok(Vec::new()));
 }
 
-fn large(bucket: &dyn Objects) {
+fn large(bucket: &dyn BucketObjects) {
     let whole = noise(16 << 20);
     std::thread::scope(|scope| {
         for skipped in [0, 7 << 20, 11 << 20] {
@@ -133,7 +133,7 @@ fn large(bucket: &dyn Objects) {
 
 pub(crate) fn folder() {
     let root = TempDir::new().unwrap();
-    let at = |path: &str| open(&format!("file://{}{path}", root.path().display()), None, Credentials::Keys, &[]);
+    let at = |path: &str| open(&format!("file://{}{path}", root.path().display()), None, S3KeySource::Keys, &[]);
     all(&*at(""));
     check("an unfinished object is not listed, and no name leaves the folder", || {
         write_file(&root.path().join("id/data"), ".unfinished", "x");

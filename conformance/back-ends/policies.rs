@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, Credentials};
-use oncelog_cluster::backend::Objects;
+use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, S3KeySource};
+use oncelog_cluster::backend::BucketObjects;
 use oncelog_config::{BucketAddressing, BucketDeletes, BucketEncryption};
 use parking_lot::Mutex;
 use tempfile::TempDir;
@@ -29,9 +29,13 @@ pub(crate) fn all() {
     check("a container's address for keys is used without a token", container_keys);
 }
 
-fn open(endpoint: &str, policy: BucketPolicy<'_>, variables: &[(&str, &str)]) -> Result<Arc<dyn Objects>, String> {
+fn open(
+    endpoint: &str,
+    policy: BucketPolicy<'_>,
+    variables: &[(&str, &str)],
+) -> Result<Arc<dyn BucketObjects>, String> {
     let env = &|name: &str| KEYS.iter().chain(variables).find(|it| it.0 == name).map(|it| it.1.to_owned());
-    let (endpoint, credentials) = (Some(endpoint), Credentials::Keys);
+    let (endpoint, credentials) = (Some(endpoint), S3KeySource::Keys);
     bucket::open(&BucketSettings { url: URL, endpoint, region: None, credentials, keys_file: None, policy, env })
 }
 
@@ -200,7 +204,7 @@ fn key_files() {
         [("AWS_ACCESS_KEY_ID_FILE", &*id), ("AWS_SECRET_ACCESS_KEY_FILE", &secret), ("AWS_SESSION_TOKEN_FILE", &token)];
     let profile = [("AWS_SHARED_CREDENTIALS_FILE", &*shared), ("AWS_PROFILE", "broker")];
     let own = folder.path().join("own");
-    let (credentials, policy) = (Credentials::Keys, BucketPolicy::NONE);
+    let (credentials, policy) = (S3KeySource::Keys, BucketPolicy::NONE);
     let by_setting = BucketSettings {
         url: URL,
         endpoint: Some(&endpoint),
@@ -244,5 +248,5 @@ fn container_keys() {
     let metadata = http(|_| response("404 Not Found", ""));
     let variables =
         [("AWS_CONTAINER_CREDENTIALS_FULL_URI", &*container), ("AWS_EC2_METADATA_SERVICE_ENDPOINT", &metadata)];
-    assert_eq!(objects::open(URL, Some(&endpoint), Credentials::Instance, &variables).list("id"), Ok(Vec::new()));
+    assert_eq!(objects::open(URL, Some(&endpoint), S3KeySource::Instance, &variables).list("id"), Ok(Vec::new()));
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use oncelog_backends::postgres::{ConnectionString, Database, DatabaseSettings};
+use oncelog_backends::postgres::{ConnectionString, DatabaseSettings, PostgresDatabase};
 use oncelog_test_support::servers::{Postgres, Standby};
 use tempfile::TempDir;
 
@@ -22,8 +22,8 @@ pub(crate) fn all() {
     check("a new connection reads the certificates again", || certificates(&mut servers, folder.path()));
 }
 
-fn open(string: ConnectionString, password_file: Option<&Path>) -> Database {
-    Database::open(&DatabaseSettings { string, password_file, ca_file: None, env: &|_| None }).unwrap()
+fn open(string: ConnectionString, password_file: Option<&Path>) -> PostgresDatabase {
+    PostgresDatabase::open(&DatabaseSettings { string, password_file, ca_file: None, env: &|_| None }).unwrap()
 }
 
 fn passwords(servers: &Postgres, folder: &Path) {
@@ -43,7 +43,7 @@ fn passwords(servers: &Postgres, folder: &Path) {
     ];
     for round in 0..3 {
         let password = format!("{SECRET}-{round}");
-        let before = databases.each_ref().map(Database::fingerprint);
+        let before = databases.each_ref().map(PostgresDatabase::fingerprint);
         servers.primary.sql(&format!("ALTER ROLE renewed PASSWORD '{password}'"));
         databases.iter().for_each(|database| assert_says(database.inspect(), &["refused the user or the password"]));
         write(&password);
@@ -70,7 +70,8 @@ fn certificates(servers: &mut Postgres, folder: &Path) {
     };
     write(&Certificates::new("the first CA"));
     let rest = format!("sslmode=verify-full&sslrootcert={ca}&sslcert={cert}&sslkey={key}");
-    let database = Database::new(&format!("postgres://certified@{}/oncelog?{rest}", servers.hosts()), None).unwrap();
+    let database =
+        PostgresDatabase::new(&format!("postgres://certified@{}/oncelog?{rest}", servers.hosts()), None).unwrap();
     for round in 0..3 {
         let renewed = Certificates::new(&format!("CA {round}"));
         servers.primary.trust_clients_of(&renewed.ca);
@@ -99,7 +100,7 @@ fn recipe(servers: &Postgres) {
         let sql = sql.replace("oncelog", "broker").replace("'secret'", &format!("'{SECRET}'"));
         server.psql(&url("master", name), &[], &sql).unwrap_or_else(|why| panic!("{sql}: {why}"));
     };
-    let connect = |login: &str| Database::new(&url(login, "broker"), None).unwrap().journal();
+    let connect = |login: &str| PostgresDatabase::new(&url(login, "broker"), None).unwrap().journal();
     statements(GUIDE, "CREATE DATABASE").iter().for_each(|sql| administer("postgres", sql));
     assert_eq!(connect("broker").identity(), Ok(None));
 

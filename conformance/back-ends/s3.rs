@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use oncelog_backends::bucket::Credentials;
-use oncelog_cluster::backend::Objects;
+use oncelog_backends::bucket::S3KeySource;
+use oncelog_cluster::backend::BucketObjects;
 use oncelog_test_support::child::{eventually, now};
 use oncelog_test_support::servers::{Keys, Seaweed};
 
@@ -40,9 +40,9 @@ pub(crate) fn restart() {
     });
 }
 
-pub(crate) fn open(url: &str, endpoint: &str, keys: Keys) -> Arc<dyn Objects> {
+pub(crate) fn open(url: &str, endpoint: &str, keys: Keys) -> Arc<dyn BucketObjects> {
     let variables = [("AWS_ACCESS_KEY_ID", keys.id), ("AWS_SECRET_ACCESS_KEY", keys.secret)];
-    objects::open(url, Some(endpoint), Credentials::Keys, &variables)
+    objects::open(url, Some(endpoint), S3KeySource::Keys, &variables)
 }
 
 fn prefixes(server: &Seaweed) {
@@ -74,7 +74,7 @@ fn mistakes(server: &Seaweed) {
     assert_eq!(reader.get("id/kept", None), Ok(Some(Bytes::from("kept"))));
 }
 
-fn silence(server: &Seaweed, bucket: &dyn Objects) {
+fn silence(server: &Seaweed, bucket: &dyn BucketObjects) {
     server.pause();
     let began = now();
     let ends_within = |seconds| assert!(began.elapsed() < Duration::from_secs(seconds), "{:?}", began.elapsed());

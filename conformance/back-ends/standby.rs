@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use oncelog_backends::postgres::Database;
-use oncelog_cluster::backend::{Position, Row, SharedJournal};
+use oncelog_backends::postgres::PostgresDatabase;
+use oncelog_cluster::backend::{FramePosition, FrameRow, SharedJournal};
 use oncelog_test_support::child::{eventually, now};
 use oncelog_test_support::servers::{Postgres, Standby};
 
@@ -22,7 +22,7 @@ const WRONG_DEFAULTS: [&str; 6] = [
 
 pub(crate) fn all() {
     let mut servers = Postgres::start(Standby::Synchronous);
-    let both = Database::new(&servers.url(), None).unwrap();
+    let both = PostgresDatabase::new(&servers.url(), None).unwrap();
     journal::all(&|| both.journal());
     check("the servers are inspected, and a standby is refused", || facts(&mut servers));
     check("a canceled commit is not confirmed", || canceled_commit(&mut servers, &mut *both.journal(), Duration::ZERO));
@@ -39,12 +39,12 @@ pub(crate) fn all() {
 }
 
 fn connection(servers: &Postgres) -> Box<dyn SharedJournal> {
-    Database::new(&servers.url(), None).unwrap().journal()
+    PostgresDatabase::new(&servers.url(), None).unwrap().journal()
 }
 
 fn old_primary_runs_on() {
     let mut servers = Postgres::start(Standby::Synchronous);
-    let leader = Database::new(&servers.url(), None).unwrap();
+    let leader = PostgresDatabase::new(&servers.url(), None).unwrap();
     let (mut appends, mut control, mut follower) = (leader.journal(), leader.journal(), connection(&servers));
     reset(&mut *appends);
     assert_eq!((control.contains(START), follower.contains(START)), (Ok(true), Ok(true)));
@@ -67,7 +67,10 @@ fn old_primary_returns() {
     for standbys in ["*", ""] {
         servers.primary.set("synchronous_standby_names", standbys);
         assert_eq!(connection(&servers).bounds().unwrap().last, last);
-        assert_eq!(Database::new(&servers.url(), None).unwrap().inspect().unwrap().host, servers.standby().host());
+        assert_eq!(
+            PostgresDatabase::new(&servers.url(), None).unwrap().inspect().unwrap().host,
+            servers.standby().host()
+        );
     }
     let mut leader = connection(&servers);
     let last = append(&mut *leader, last, 0);
@@ -82,7 +85,11 @@ fn claim_on_old_primary() {
     reset(&mut *follower);
     servers.standby().promote();
     servers.primary.set("synchronous_standby_names", "");
-    append(&mut *Database::new(&Postgres::url_of(&servers.standby().host()), None).unwrap().journal(), START, 0);
+    append(
+        &mut *PostgresDatabase::new(&Postgres::url_of(&servers.standby().host()), None).unwrap().journal(),
+        START,
+        0,
+    );
     let claim = successor(START, START.writer + 7, 0);
     assert_says(follower.append(START, &claim), &["replaced by another server"]);
     assert_eq!(follower.append(START, &claim), Ok(false));
@@ -90,7 +97,7 @@ fn claim_on_old_primary() {
 
 fn facts(servers: &mut Postgres) {
     let standby_first = format!("{},{}", servers.standby().host(), servers.primary.host());
-    let database = Database::new(&Postgres::url_of(&standby_first), None).unwrap();
+    let database = PostgresDatabase::new(&Postgres::url_of(&standby_first), None).unwrap();
     let facts = database.inspect().unwrap();
     assert!(facts.is_primary && !facts.is_read_only && facts.has_fsync && facts.may_create_schema, "{facts:?}");
     assert_eq!((facts.host, &*facts.synchronous_standby_names), (servers.primary.host(), "*"));
@@ -99,7 +106,7 @@ fn facts(servers: &mut Postgres) {
     assert_eq!(database.inspect().unwrap().synchronous_standbys, Some(1));
     assert!(database.journal().announce(None, false).unwrap().has_synchronous_standby);
 
-    let standby = Database::new(&Postgres::url_of(&servers.standby().host()), None).unwrap();
+    let standby = PostgresDatabase::new(&Postgres::url_of(&servers.standby().host()), None).unwrap();
     assert!(!standby.inspect().unwrap().is_primary);
     assert_says(standby.journal().identity(), &["is a standby", "cluster.database"]);
 }
@@ -167,14 +174,14 @@ fn fail_over(servers: &mut Postgres, journal: &mut dyn SharedJournal) {
 
 pub(crate) fn latency() {
     let servers = Postgres::start(Standby::Synchronous);
-    let mut journal = Database::new(&servers.url(), None).unwrap().journal();
+    let mut journal = PostgresDatabase::new(&servers.url(), None).unwrap().journal();
     reset(&mut *journal);
     let mut at = START;
     for (kib, count) in [(1, 5_000), (64, 1_000), (1_024, 200)] {
         let body = crate::objects::noise(kib << 10);
         let what = format!("append of {kib} KiB");
         measure(&what, count, || {
-            let row = Row { at: Position { number: at.number + 1, ..at }, body: body.clone() };
+            let row = FrameRow { at: FramePosition { number: at.number + 1, ..at }, body: body.clone() };
             assert_eq!(journal.append(at, &row), Ok(true));
             at = row.at;
         });

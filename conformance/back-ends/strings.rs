@@ -4,7 +4,7 @@ use std::fs::Permissions;
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 
-use oncelog_backends::postgres::{ConnectionString, Database, DatabaseSettings};
+use oncelog_backends::postgres::{ConnectionString, DatabaseSettings, PostgresDatabase};
 use oncelog_test_support::servers::{Postgres, Standby};
 use tempfile::TempDir;
 
@@ -144,7 +144,7 @@ pub(crate) fn all() {
 fn connect(string: String, variables: &[(&str, String)]) -> Result<(), String> {
     let env = &|name: &str| variables.iter().rfind(|(own, _)| *own == name).map(|(_, value)| value.clone());
     let string = ConnectionString::Text(string);
-    let database = Database::open(&DatabaseSettings { string, password_file: None, ca_file: None, env })?;
+    let database = PostgresDatabase::open(&DatabaseSettings { string, password_file: None, ca_file: None, env })?;
     database.journal().identity().map(drop).map_err(|error| error.why)
 }
 

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use oncelog_backends::bucket::{BucketPolicy, BucketSettings, Credentials};
-use oncelog_cluster::backend::Objects;
+use oncelog_backends::bucket::{BucketPolicy, BucketSettings, S3KeySource};
+use oncelog_cluster::backend::BucketObjects;
 use oncelog_test_support::servers::{Postgres, Seaweed, Servers, Standby};
 
 use super::link::FaultyRelay;
@@ -167,7 +167,7 @@ impl Cluster<'_> {
         relay
     }
 
-    pub(super) fn objects(&self) -> Arc<dyn Objects> {
+    pub(super) fn objects(&self) -> Arc<dyn BucketObjects> {
         let (url, endpoint, variables) =
             (self.bucket_url(), self.servers.bucket.endpoint(), self.servers.bucket.environment());
         let env = &|name: &str| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| value.clone());
@@ -175,7 +175,7 @@ impl Cluster<'_> {
             url: &url,
             endpoint: Some(&endpoint),
             region: None,
-            credentials: Credentials::Keys,
+            credentials: S3KeySource::Keys,
             keys_file: None,
             policy: BucketPolicy::NONE,
             env,

@@ -5,7 +5,7 @@
 use bytes::BufMut;
 use oncelog_wire::Api;
 use oncelog_wire::guard::check;
-use oncelog_wire::guard::shapes::{self, Field, Kind, Shape};
+use oncelog_wire::guard::shapes::{self, FieldKind, Shape, ShapeField};
 
 use crate::loads::name;
 use crate::raw::framed;
@@ -87,11 +87,11 @@ fn stretchable(shape: &Shape, version: i16) -> usize {
     shape.fields_in(version).map(|field| stretchable_in(field, version)).sum()
 }
 
-fn stretchable_in(field: &Field, version: i16) -> usize {
+fn stretchable_in(field: &ShapeField, version: i16) -> usize {
     match field.kind {
-        Kind::Fixed(_) | Kind::Text | Kind::Maybe(_) | Kind::Struct(_) => 0,
-        Kind::Blob | Kind::FixedList(_) | Kind::TextList => 1,
-        Kind::List(shape) => 1 + stretchable(shape, version),
+        FieldKind::Fixed(_) | FieldKind::Text | FieldKind::Maybe(_) | FieldKind::Struct(_) => 0,
+        FieldKind::Blob | FieldKind::FixedList(_) | FieldKind::TextList => 1,
+        FieldKind::List(shape) => 1 + stretchable(shape, version),
     }
 }
 
@@ -101,7 +101,7 @@ impl Writer<'_> {
         let mut index = entry;
         for field in shape.fields_in(self.version) {
             // The first number of an entry is its partition, unless a name has told the entries apart.
-            let is_key = matches!(field.kind, Kind::Text | Kind::Fixed(4 | 16));
+            let is_key = matches!(field.kind, FieldKind::Text | FieldKind::Fixed(4 | 16));
             let partition = if is_key { index.take() } else { None };
             self.field(field, at, entry, partition);
             at += stretchable_in(field, self.version);
@@ -111,42 +111,42 @@ impl Writer<'_> {
         }
     }
 
-    fn field(&mut self, field: &Field, at: usize, entry: Option<usize>, partition: Option<usize>) {
+    fn field(&mut self, field: &ShapeField, at: usize, entry: Option<usize>, partition: Option<usize>) {
         let is_stretched = at == self.stretched.0;
         let length = if is_stretched { self.stretched.1 } else { 1 };
         let is_equal = self.entries == Entries::Equal;
         let each = (0..length).map(|number| if is_stretched { Some(if is_equal { 0 } else { number }) } else { entry });
         match field.kind {
-            Kind::Fixed(16) => self.out.extend(
+            FieldKind::Fixed(16) => self.out.extend(
                 self.topic_ids
                     .get(entry.unwrap_or(0))
                     .copied()
                     .unwrap_or((entry.unwrap_or(0) as u128 + 2).to_be_bytes()),
             ),
-            Kind::Fixed(1) => self.out.put_u8(row(self.api).byte),
-            Kind::Fixed(width) => self.out.put_uint(partition.unwrap_or(usize::from(width == 2)) as u64, width),
-            Kind::Maybe(_) | Kind::Struct(_) => self.out.put_i8(-1),
-            Kind::Text | Kind::Blob | Kind::FixedList(_) | Kind::TextList | Kind::List(_)
+            FieldKind::Fixed(1) => self.out.put_u8(row(self.api).byte),
+            FieldKind::Fixed(width) => self.out.put_uint(partition.unwrap_or(usize::from(width == 2)) as u64, width),
+            FieldKind::Maybe(_) | FieldKind::Struct(_) => self.out.put_i8(-1),
+            FieldKind::Text | FieldKind::Blob | FieldKind::FixedList(_) | FieldKind::TextList | FieldKind::List(_)
                 if self.entries == Entries::Null && self.version >= field.null_since =>
             {
-                self.length(None, matches!(field.kind, Kind::Text));
+                self.length(None, matches!(field.kind, FieldKind::Text));
             }
-            Kind::Text => self.text(entry),
-            Kind::Blob => {
+            FieldKind::Text => self.text(entry),
+            FieldKind::Blob => {
                 self.length(Some(length), false);
                 self.out.put_bytes(0, length);
             }
-            Kind::FixedList(width) => {
+            FieldKind::FixedList(width) => {
                 self.length(Some(length), false);
                 each.for_each(|number| {
                     self.out.put_uint(number.filter(|_| is_stretched && width > 1).unwrap_or(0) as u64, width)
                 });
             }
-            Kind::TextList => {
+            FieldKind::TextList => {
                 self.length(Some(length), false);
                 each.for_each(|entry| self.text(entry));
             }
-            Kind::List(shape) => {
+            FieldKind::List(shape) => {
                 self.length(Some(length), false);
                 each.for_each(|entry| self.shape(shape, at + 1, entry));
             }

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use oncelog_auth::{advice, causes, tls, web};
 use oncelog_config::{HostPort, Secret};
 
-use crate::{OPERATOR_HEADER, Problem};
+use crate::{ErrorBody, OPERATOR_HEADER};
 
 /// The connect timeout and the minimum read timeout. A container's health check allows about this much in total.
 const STEP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -26,14 +26,14 @@ const MAX_RESPONSE_BYTES: usize = 64 << 20;
 pub struct AdminPort {
     pub address: HostPort,
     pub tls: Option<Arc<ClientConfig>>,
-    pub authorization: Option<Authorization>,
+    pub authorization: Option<AdminAuthorization>,
     /// The file whose token is sent if there is no other credential. It is read for each request, because a leader that
     /// hands over starts again, and writes another.
     pub local_token: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone)]
-pub enum Authorization {
+pub enum AdminAuthorization {
     Bearer(Secret),
     /// A user and its password.
     Basic(String, Secret),
@@ -58,7 +58,7 @@ impl AdminResponse {
         if matches!(status, 200 | 202) {
             return Ok(body);
         }
-        let problem = serde_json::from_str::<Problem>(&body).map(|problem| problem.error);
+        let problem = serde_json::from_str::<ErrorBody>(&body).map(|problem| problem.error);
         Err(problem.unwrap_or_else(|_| format!("the broker responded with {status}: {}", body.trim_end())))
     }
 }
@@ -102,7 +102,7 @@ pub fn call_admin(
     let runtime = runtime.map_err(|error| port.unreachable(&error))?;
     let AdminResponse { status, body } = runtime.block_on(Box::pin(port.send(request, timeout.max(STEP_TIMEOUT))))?;
     if status == 401 {
-        let why = serde_json::from_str::<Problem>(&body).map_or(body, |problem| problem.error);
+        let why = serde_json::from_str::<ErrorBody>(&body).map_or(body, |problem| problem.error);
         let address = &port.address;
         let why = why.trim_end().trim_end_matches('.');
         if let Some(unreadable) = port.unreadable_token() {
@@ -158,11 +158,11 @@ impl AdminPort {
             builder = builder.header(OPERATOR_HEADER, operator);
         }
         // An unsecured broker needs no token, so a file that cannot be read matters only after a 401.
-        let local = || Secret::from_file(self.local_token.as_ref()?).ok().map(Authorization::Bearer);
+        let local = || Secret::from_file(self.local_token.as_ref()?).ok().map(AdminAuthorization::Bearer);
         match self.authorization.clone().or_else(local) {
             None => builder,
-            Some(Authorization::Bearer(token)) => builder.bearer_auth(token.expose()),
-            Some(Authorization::Basic(user, password)) => builder.basic_auth(user, Some(password.expose())),
+            Some(AdminAuthorization::Bearer(token)) => builder.bearer_auth(token.expose()),
+            Some(AdminAuthorization::Basic(user, password)) => builder.basic_auth(user, Some(password.expose())),
         }
     }
 

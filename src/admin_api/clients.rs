@@ -5,12 +5,12 @@ use serde::{Deserialize, Serialize};
 use oncelog_engine::SortedMap;
 use oncelog_engine::activity::ClientSummary;
 
-use crate::Page;
+use crate::ListPage;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ClientPage {
     #[serde(flatten)]
-    pub page: Page<ClientSummary>,
+    pub page: ListPage<ClientSummary>,
     /// It is false if the brokers have more clients than they have room to list or count.
     pub is_complete: bool,
 }

@@ -38,7 +38,7 @@ pub struct MemberView {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Handover {
+pub struct HandoverReport {
     /// The node id of the leader that resigns.
     pub from: i32,
     /// Those of the followers that can take over at once.
@@ -46,7 +46,7 @@ pub struct Handover {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Upgrade {
+pub struct UpgradeReport {
     pub previous_format: u8,
     pub format: u8,
 }

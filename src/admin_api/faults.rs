@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ActionReport, Page};
+use crate::{ActionReport, ListPage};
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(untagged)]
@@ -10,7 +10,7 @@ pub enum FaultResponse {
     /// A transaction was timed out, or its producer was fenced.
     Acted(Box<ActionReport>),
     Added(FaultView),
-    Lifted(Page<FaultView>),
+    Lifted(ListPage<FaultView>),
     /// The broker was reset.
     Emptied(ResetReport),
     Armed(ProbeReport),
@@ -55,12 +55,12 @@ pub struct ProbeReport {
     pub failed: bool,
     /// False if the probe has reached its memory limit.
     pub is_complete: bool,
-    pub findings: Vec<Finding>,
+    pub findings: Vec<ProbeFinding>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Finding {
-    pub kind: FindingKind,
+pub struct ProbeFinding {
+    pub kind: ProbeFindingKind,
     /// Whether it shows that the application can lose input or write a result twice.
     #[serde(default)]
     pub fails: bool,
@@ -74,7 +74,7 @@ pub struct Finding {
 /// The four verdicts, the warning and the two hints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum FindingKind {
+pub enum ProbeFindingKind {
     Retried,
     Skipped,
     Stopped,
@@ -97,7 +97,7 @@ pub struct FoundOffset {
 impl ProbeReport {
     /// Whether the probe has made any group abort.
     pub fn has_probed(&self) -> bool {
-        use FindingKind::{Retried, Skipped, Stopped};
+        use ProbeFindingKind::{Retried, Skipped, Stopped};
         self.findings.iter().any(|found| matches!(found.kind, Retried | Skipped | Stopped))
     }
 

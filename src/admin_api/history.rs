@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use oncelog_engine::SortedMap;
-use oncelog_engine::history::{self, Cause, Entry, Fenced, Gap, Spans};
+use oncelog_engine::history::{self, FencingRecord, GapReason, HistoryEntry, RecordedAbortCause, TopicSpans};
 
 /// An entry of the topic `__transactions`, as far as the caller may see it.
 #[derive(Debug, Serialize, Deserialize)]
@@ -11,19 +11,19 @@ pub struct PastTransaction {
     /// Its offset in that topic.
     pub number: i64,
     #[serde(flatten)]
-    pub entry: Entry,
+    pub entry: HistoryEntry,
     /// Where records that it read or wrote are deleted.
     pub gone: Vec<GoneRecords>,
     /// False if the entry is cut, or has groups or topics that the caller may not see.
     pub is_complete: bool,
     /// Only in a search by input: why it may not have read the record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub doubt: Option<Doubt>,
+    pub doubt: Option<InputDoubt>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Doubt {
+pub enum InputDoubt {
     /// The record is aborted or a marker, so a `read_committed` consumer has passed it.
     Hidden,
     /// The record was deleted before the decision.
@@ -37,7 +37,7 @@ pub enum Doubt {
 pub struct NumberedFencing {
     pub number: i64,
     #[serde(flatten)]
-    pub fencing: Fenced,
+    pub fencing: FencingRecord,
 }
 
 /// Offsets of a group that have moved without being read, as far as the caller may see them.
@@ -48,9 +48,9 @@ pub struct PastMove {
     pub cause: String,
     pub group: String,
     pub at_unix_ms: i64,
-    pub by: Option<history::Client>,
+    pub by: Option<history::HistoryClient>,
     /// From the previous offset to the new one. `null` means that the group has no offset.
-    pub offsets: Spans,
+    pub offsets: TopicSpans,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -114,7 +114,7 @@ pub enum HistoryState {
 pub struct HistoryGap {
     pub number: i64,
     pub at_unix_ms: Option<i64>,
-    pub gap: Gap,
+    pub gap: GapReason,
 }
 
 /// The past transactions of one client id.
@@ -122,7 +122,7 @@ pub struct HistoryGap {
 pub struct ClientSummary {
     pub client: Option<String>,
     pub commits: u64,
-    pub aborts: SortedMap<Cause, u64>,
+    pub aborts: SortedMap<RecordedAbortCause, u64>,
     pub median_ms: u64,
     pub p99_ms: u64,
     /// How many had each duration, which is rounded down to two digits.

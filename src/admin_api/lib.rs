@@ -23,18 +23,18 @@ pub const MAX_LIMIT: usize = 10_000;
 
 /// The first items of a list, and the length of the whole list.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Page<T> {
+pub struct ListPage<T> {
     pub total: usize,
     pub items: Vec<T>,
 }
 
 /// The body of an error response.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Problem {
+pub struct ErrorBody {
     pub error: String,
 }
 
-impl<T> Page<T> {
+impl<T> ListPage<T> {
     pub fn whole(items: Vec<T>) -> Self {
         Self { total: items.len(), items }
     }

@@ -1,7 +1,7 @@
 //! Counts past transactions by client id. The broker counts one page, and a command adds the pages up.
 
 use oncelog_engine::SortedMap;
-use oncelog_engine::history::{Cause, Ended, Entry};
+use oncelog_engine::history::{HistoryEntry, RecordedAbortCause, RecordedOutcome};
 
 use crate::ClientSummary;
 
@@ -10,14 +10,16 @@ const MAX_CLIENTS: usize = 500;
 const OTHER_CLIENTS: &str = "(other)";
 
 #[derive(Default)]
-pub struct Summary(SortedMap<Option<String>, ClientSummary>);
+pub struct ClientTotals(SortedMap<Option<String>, ClientSummary>);
 
-impl Summary {
-    pub fn add(&mut self, entry: &Entry) {
+impl ClientTotals {
+    pub fn add(&mut self, entry: &HistoryEntry) {
         let row = self.row(&entry.client);
         match entry.outcome {
-            Ended::Committed => row.commits += 1,
-            Ended::Aborted => *row.aborts.entry(entry.cause.unwrap_or(Cause::Client)).or_default() += 1,
+            RecordedOutcome::Committed => row.commits += 1,
+            RecordedOutcome::Aborted => {
+                *row.aborts.entry(entry.cause.unwrap_or(RecordedAbortCause::Client)).or_default() += 1
+            }
         }
         *row.durations_ms.entry(rounded(entry.duration_ms().unsigned_abs())).or_default() += 1;
     }
@@ -84,7 +86,7 @@ mod tests {
             durations_ms: [(ms, commits)].into(),
             ..ClientSummary::default()
         };
-        let mut summary = Summary::default();
+        let mut summary = ClientTotals::default();
         (0..MAX_CLIENTS + 3).for_each(|client| summary.merge(page(client, 5, 98)));
         summary.merge(page(0, 900, 2));
         let rows = summary.into_clients();

@@ -8,14 +8,14 @@ use crate::PastTransaction;
 
 /// A transactional id, and its transaction.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Transaction {
+pub struct TxnView {
     pub transactional_id: String,
     /// Kafka's name of the state (T-811).
     pub state: String,
     pub producer_id: i64,
     pub producer_epoch: i16,
     /// The client that last used the id, or `null` if it is unknown.
-    pub client: Option<Client>,
+    pub client: Option<TxnClientView>,
     /// The last time that another client took the id; `null` if none has.
     #[serde(default)]
     pub taken_over: Option<TakenOver>,
@@ -132,7 +132,7 @@ pub struct LostPartition {
 
 /// The client that last used a transactional id.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Client {
+pub struct TxnClientView {
     pub client_id: Option<String>,
     pub address: String,
     /// When the client last initialized the id, or added a partition or a group to its transaction.
@@ -180,12 +180,12 @@ pub struct BlockedPartition {
     /// The age of the blocking transaction.
     pub held_ms: i64,
     /// `null` if the blocking transaction has just ended.
-    pub holder: Option<Holder>,
+    pub holder: Option<BlockingTxn>,
 }
 
 /// The transaction that blocks a partition's consumers.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Holder {
+pub struct BlockingTxn {
     /// Set if the caller may not describe the transactional id. All fields from the coordinator are then omitted.
     /// Without Read on the topic, the producer id and epoch are -1.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -195,7 +195,7 @@ pub struct Holder {
     pub state: Option<String>,
     pub producer_id: i64,
     pub producer_epoch: i16,
-    pub client: Option<Client>,
+    pub client: Option<TxnClientView>,
     /// The start of the transaction. For a hanging one, this is the time of its first batch in the partition, or of the
     /// startup that found it.
     pub started_unix_ms: i64,
@@ -206,7 +206,7 @@ pub struct Holder {
 
 /// An operator's action on a transactional id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Action {
+pub enum TxnAction {
     /// Aborts the open transaction and fences its producer.
     Abort,
     /// Fences the producer, whether or not a transaction is open.
@@ -223,10 +223,10 @@ pub struct ActionReport {
     /// False if the outcome is decided but markers are still pending.
     pub done: bool,
     /// The state after the action.
-    pub transaction: Transaction,
+    pub transaction: TxnView,
 }
 
-impl Holder {
+impl BlockingTxn {
     /// Keeps only the fields that DescribeTransactions (T-917), or else DescribeProducers (T-916), would reveal.
     pub fn redacted(self, permissions: &Permissions, topic: &str) -> Self {
         let reads = permissions.allows(Operation::Read, ResourceType::Topic, topic);
@@ -250,7 +250,7 @@ impl Holder {
     }
 }
 
-impl Action {
+impl TxnAction {
     /// Returns the action's path segment.
     pub fn name(self) -> &'static str {
         match self {

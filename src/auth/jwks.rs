@@ -12,9 +12,9 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use oncelog_clock::Clock;
-use oncelog_config::{Jwks, OAuth};
+use oncelog_config::{JwksLocation, OAuthConfig};
 
-use super::oauth::{Claims, ExpectedClaims, KeySet};
+use super::oauth::{ExpectedClaims, KeySet, TokenClaims};
 use super::{AuthError, web, workers};
 
 /// The minimum time between two reads, however many unknown keys clients name. A file is read at this interval.
@@ -46,7 +46,7 @@ impl Keys {
 pub struct KeyStatus(Vec<watch::Receiver<Keys>>);
 
 impl KeyStatus {
-    pub fn of<'a>(all: impl Iterator<Item = &'a Tokens>) -> Self {
+    pub fn of<'a>(all: impl Iterator<Item = &'a TokenChecker>) -> Self {
         Self(all.map(|tokens| tokens.keys.clone()).collect())
     }
 
@@ -59,7 +59,7 @@ impl KeyStatus {
 }
 
 /// Checks bearer tokens.
-pub struct Tokens {
+pub struct TokenChecker {
     expected: Arc<ExpectedClaims>,
     keys: watch::Receiver<Keys>,
     refresh_requested: Arc<Notify>,
@@ -67,10 +67,10 @@ pub struct Tokens {
     _refresh: JoinSet<()>,
 }
 
-impl Tokens {
+impl TokenChecker {
     /// Starts refreshing the key set. Fails if a file is unusable or the URL is malformed. An identity provider that is
     /// down does not prevent startup.
-    pub async fn open(settings: &OAuth, clock: Clock) -> Result<Self, String> {
+    pub async fn open(settings: &OAuthConfig, clock: Clock) -> Result<Self, String> {
         let source = KeySource::of(settings)?;
         let first = match source {
             KeySource::File(_) => source.load().await?,
@@ -84,7 +84,7 @@ impl Tokens {
             Arc::clone(&refresh_requested),
             Duration::from_millis(settings.refresh_ms),
         ));
-        let OAuth { issuer, audience: audiences, subject_claim, clock_skew_seconds, .. } = settings.clone();
+        let OAuthConfig { issuer, audience: audiences, subject_claim, clock_skew_seconds, .. } = settings.clone();
         Ok(Self {
             expected: Arc::new(ExpectedClaims {
                 issuer,
@@ -100,7 +100,7 @@ impl Tokens {
     }
 
     /// Fails as [`open`](Self::open) would, without any traffic.
-    pub fn check(settings: &OAuth) -> Result<(), String> {
+    pub fn check(settings: &OAuthConfig) -> Result<(), String> {
         match KeySource::of(settings)? {
             KeySource::File(path) => KeySet::parse(&super::read(&path)?).map(drop),
             KeySource::Url(..) => Ok(()),
@@ -108,7 +108,7 @@ impl Tokens {
     }
 
     /// A token with an unknown key waits for one more read of the key set: the issuer may have rotated its keys.
-    pub(super) async fn verify(&self, token: &str, from: IpAddr) -> Result<Claims, AuthError> {
+    pub(super) async fn verify(&self, token: &str, from: IpAddr) -> Result<TokenClaims, AuthError> {
         let mut keys = self.keys.clone();
         let check = async |keys: &mut watch::Receiver<Keys>| {
             let keys = keys.borrow_and_update().clone();
@@ -137,10 +137,10 @@ enum KeySource {
 }
 
 impl KeySource {
-    fn of(settings: &OAuth) -> Result<Self, String> {
+    fn of(settings: &OAuthConfig) -> Result<Self, String> {
         let url: Url = match &settings.jwks {
-            Jwks::File(path) => return Ok(Self::File(path.clone())),
-            Jwks::Url(url) => url.parse().map_err(|error| format!("it is not a URL: {error}"))?,
+            JwksLocation::File(path) => return Ok(Self::File(path.clone())),
+            JwksLocation::Url(url) => url.parse().map_err(|error| format!("it is not a URL: {error}"))?,
         };
         let proxy = match settings.proxy.as_ref().map(|proxy| Proxy::https(proxy.expose())) {
             Some(Ok(proxy)) => Some(proxy.no_proxy(NoProxy::from_string(&format!("{LOOPBACK},{}", settings.no_proxy)))),

@@ -26,9 +26,9 @@ use std::net::{IpAddr, Ipv6Addr};
 use ring::rand::{SecureRandom, SystemRandom};
 use subtle::ConstantTimeEq;
 
-pub use exchange::{Authenticator, Exchange, Identity, Step};
-pub use jwks::{KeyStatus, Tokens};
-pub use passwords::Passwords;
+pub use exchange::{SaslAuthenticator, SaslExchange, SaslIdentity, SaslStep};
+pub use jwks::{KeyStatus, TokenChecker};
+pub use passwords::PasswordChecker;
 
 /// An authentication failure. The text is for the log and contains no secret. Clients get [`Self::for_client`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -9,19 +9,19 @@ use serde_json::Value;
 use super::{AuthError, scram};
 
 /// A client's message.
-pub struct Bearer<'a> {
+pub struct BearerMessage<'a> {
     /// The authorization id; empty if there is none.
     pub acts_as: String,
     pub token: &'a str,
 }
 
 /// Parses a client's message (S-841). Extensions are ignored.
-pub fn parse(message: &[u8]) -> Result<Bearer<'_>, AuthError> {
+pub fn parse(message: &[u8]) -> Result<BearerMessage<'_>, AuthError> {
     let parse = || {
         let (acts_as, rest) = scram::split_gs2(std::str::from_utf8(message).ok()?)?;
         let mut pairs = rest.strip_prefix('\x01')?.strip_suffix("\x01\x01")?.split('\x01');
         let (scheme, token) = pairs.find_map(|pair| pair.strip_prefix("auth="))?.split_once(' ')?;
-        scheme.eq_ignore_ascii_case("bearer").then(|| Bearer { acts_as, token: token.trim() })
+        scheme.eq_ignore_ascii_case("bearer").then(|| BearerMessage { acts_as, token: token.trim() })
     };
     parse().ok_or(AuthError::Malformed("OAUTHBEARER message"))
 }
@@ -46,7 +46,7 @@ pub struct ExpectedClaims {
 
 /// The claims of a valid token.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Claims {
+pub struct TokenClaims {
     pub subject: String,
     /// The remaining validity, always above 0.
     pub lifetime_ms: i64,
@@ -95,7 +95,7 @@ impl KeySet {
     }
 
     /// Checks a token's signature and claims (S-843).
-    pub fn verify(&self, token: &str, expected: &ExpectedClaims, now_ms: i64) -> Result<Claims, AuthError> {
+    pub fn verify(&self, token: &str, expected: &ExpectedClaims, now_ms: i64) -> Result<TokenClaims, AuthError> {
         const MALFORMED: AuthError = AuthError::Token("is not a JSON Web Token");
         let (signed, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
         let (header, claims) = signed.split_once('.').ok_or(MALFORMED)?;
@@ -166,7 +166,7 @@ impl Key {
 }
 
 impl ExpectedClaims {
-    fn check(&self, claims: &Value, now_ms: i64) -> Result<Claims, AuthError> {
+    fn check(&self, claims: &Value, now_ms: i64) -> Result<TokenClaims, AuthError> {
         #[expect(
             clippy::cast_possible_truncation,
             reason = "the cast saturates, and parts of a millisecond do not matter"
@@ -193,6 +193,6 @@ impl ExpectedClaims {
         }
         let subject = claims.get(&self.subject_claim).and_then(Value::as_str).filter(|name| !name.trim().is_empty());
         let subject = subject.ok_or(AuthError::Token("names no user in sasl.oauth.subject_claim"))?.to_owned();
-        Ok(Claims { subject, lifetime_ms: if left_ms > 0 { left_ms } else { left_ms + self.skew_ms } })
+        Ok(TokenClaims { subject, lifetime_ms: if left_ms > 0 { left_ms } else { left_ms + self.skew_ms } })
     }
 }

@@ -194,7 +194,7 @@ pub fn parse_server_first(message: &[u8]) -> Result<ServerFirst<'_>, AuthError> 
 }
 
 /// A server that has sent its challenge.
-pub struct Server {
+pub struct ScramServer {
     pub(super) mechanism: ScramMechanism,
     pub(super) user: String,
     header: String,
@@ -203,7 +203,7 @@ pub struct Server {
     transcript: String,
 }
 
-impl Server {
+impl ScramServer {
     /// Returns the server's state and the challenge to send.
     pub fn new(mechanism: ScramMechanism, first: ClientFirst<'_>, stored: &ScramCredential) -> (Self, Vec<u8>) {
         let nonce = format!("{}{}", first.nonce, new_nonce());
@@ -235,7 +235,7 @@ impl Server {
 }
 
 /// The client's side of one exchange.
-pub struct Client {
+pub struct ScramClient {
     mechanism: ScramMechanism,
     password: String,
     nonce: String,
@@ -243,7 +243,7 @@ pub struct Client {
     server_signature: Option<Vec<u8>>,
 }
 
-impl Client {
+impl ScramClient {
     pub fn new(mechanism: ScramMechanism, user: &str, password: &str) -> Self {
         Self::with_nonce(mechanism, user, password, new_nonce())
     }

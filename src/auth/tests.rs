@@ -3,16 +3,16 @@ use std::sync::Arc;
 use rcgen::{CertificateParams, DistinguishedName, DnType, DnValue, KeyPair};
 
 use oncelog_config::Mechanism;
-use oncelog_engine::access::Access;
+use oncelog_engine::access::AccessRules;
 use oncelog_engine::access::ScramMechanism::Sha256;
 
 use super::oauth::{ExpectedClaims, KeySet};
 use super::rules::MappingRules;
-use super::{AuthError, Authenticator, Exchange, Step, certificate, origin, plain, scram};
+use super::{AuthError, SaslAuthenticator, SaslExchange, SaslStep, certificate, origin, plain, scram};
 
 #[test]
 fn the_client_computes_the_example_of_rfc_7677() {
-    let mut client = scram::Client::with_nonce(Sha256, "user", "pencil", "rOprNGfwEbeRWgbNEkqO".to_owned());
+    let mut client = scram::ScramClient::with_nonce(Sha256, "user", "pencil", "rOprNGfwEbeRWgbNEkqO".to_owned());
     let challenge = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
     assert!(client.prove(challenge.replace("4096", "1").as_bytes()).is_err());
     assert_eq!(client.prove(challenge.replace("rOpr", "x").as_bytes()), Err(AuthError::Nonce));
@@ -37,12 +37,13 @@ fn first_messages_name_one_user() {
 
 #[tokio::test]
 async fn a_user_deleted_after_the_challenge_is_refused() {
-    let over = |access: Access| Authenticator { access: Arc::new(move || Arc::new(access.clone())), tokens: None };
-    let with = over(Access::of([], [("a".to_owned(), Sha256, scram::credential(Sha256, b"p", 4096))]));
-    for (later, is_accepted) in [(&with, true), (&over(Access::default()), false)] {
-        let (mut client, from) = (scram::Client::new(Sha256, "a", "p"), [127, 0, 0, 1].into());
-        let first = with.step(Exchange::new(Mechanism::ScramSha256), &client.first(), from).await;
-        let Ok(Step::Challenge(exchange, challenge)) = first else { panic!("no challenge") };
+    let over =
+        |access: AccessRules| SaslAuthenticator { access: Arc::new(move || Arc::new(access.clone())), tokens: None };
+    let with = over(AccessRules::of([], [("a".to_owned(), Sha256, scram::credential(Sha256, b"p", 4096))]));
+    for (later, is_accepted) in [(&with, true), (&over(AccessRules::default()), false)] {
+        let (mut client, from) = (scram::ScramClient::new(Sha256, "a", "p"), [127, 0, 0, 1].into());
+        let first = with.step(SaslExchange::new(Mechanism::ScramSha256), &client.first(), from).await;
+        let Ok(SaslStep::Challenge(exchange, challenge)) = first else { panic!("no challenge") };
         assert_eq!(later.step(exchange, &client.prove(&challenge).unwrap(), from).await.is_ok(), is_accepted);
     }
 }
@@ -157,5 +158,5 @@ fn a_pem_file_as_windows_saves_it_is_read() {
     let pem = CertificateParams::default().self_signed(&KeyPair::generate().unwrap()).unwrap().pem();
     let mut file = tempfile::NamedTempFile::new().unwrap();
     std::io::Write::write_all(&mut file, format!("\u{feff}{}", pem.replace('\n', "\r\n")).as_bytes()).unwrap();
-    super::tls::client_config(&super::tls::Trust::file(Some(file.path())), None).unwrap();
+    super::tls::client_config(&super::tls::ServerTrust::file(Some(file.path())), None).unwrap();
 }

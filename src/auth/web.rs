@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use reqwest::{Client, ClientBuilder, Proxy, Response, Url};
 
-use super::tls::{self, Trust};
+use super::tls::{self, ServerTrust};
 
 /// A redirect is not followed, so that answers come only from the configured address and secrets go nowhere else.
 pub fn builder(tls: Arc<rustls::ClientConfig>) -> ClientBuilder {
@@ -17,7 +17,7 @@ pub fn builder(tls: Arc<rustls::ClientConfig>) -> ClientBuilder {
 pub fn client(url: &Url, ca_file: Option<&Path>, proxy: Option<Proxy>) -> Result<Client, String> {
     let tls = match url.scheme() {
         "http" => tls::trusting_nobody()?,
-        _ => tls::client_config(&Trust::file(ca_file), None)?,
+        _ => tls::client_config(&ServerTrust::file(ca_file), None)?,
     };
     let builder = proxy.into_iter().fold(builder(tls), ClientBuilder::proxy);
     builder.build().map_err(|_| "its HTTP client cannot be set up".to_owned())

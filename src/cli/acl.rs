@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use oncelog_client::codes::SECURITY_DISABLED;
-use oncelog_client::{ClientError, Cluster};
+use oncelog_client::{ClientError, ClusterClient};
 use oncelog_config::{DeclaredAcl, DecodedText};
 
 use super::broker::BrokerArgs;
@@ -108,7 +108,7 @@ impl Acls {
 }
 
 /// Adds Deny rules first, so that no intermediate state allows more than the final one.
-async fn add(cluster: &mut Cluster, acls: &[DeclaredAcl]) -> Result<(), String> {
+async fn add(cluster: &mut ClusterClient, acls: &[DeclaredAcl]) -> Result<(), String> {
     let mut acls = acls.to_vec();
     acls.sort_by_key(|acl| acl.0.permission);
     for acl in acls {
@@ -118,7 +118,7 @@ async fn add(cluster: &mut Cluster, acls: &[DeclaredAcl]) -> Result<(), String> 
 }
 
 /// A missing ACL is an error, because another ACL may still grant the access that the user wants to revoke.
-async fn remove(cluster: &mut Cluster, acls: &[DeclaredAcl]) -> Result<(), String> {
+async fn remove(cluster: &mut ClusterClient, acls: &[DeclaredAcl]) -> Result<(), String> {
     let mut absent = Vec::new();
     for acl in acls {
         if !cluster.delete_acl(&acl.0).await.map_err(|why| format!("`{acl}` is not removed: {}", explained(why)))? {

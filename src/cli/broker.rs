@@ -8,7 +8,7 @@ use clap::Args;
 use tokio::time::timeout;
 
 use oncelog_client::codes::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, UNKNOWN_MEMBER_ID, UNKNOWN_TOPIC_OR_PARTITION};
-use oncelog_client::{ClientError, Cluster, PartitionName, Topic};
+use oncelog_client::{ClientError, ClusterClient, PartitionName, TopicMetadata};
 use oncelog_engine::SortedMap;
 
 use super::servers::Servers;
@@ -44,7 +44,7 @@ impl BrokerArgs {
     /// Connects and runs `work`, both within `--timeout-s`.
     pub(super) fn with_cluster<T>(
         &self,
-        work: impl AsyncFnOnce(&mut Cluster) -> Result<T, String>,
+        work: impl AsyncFnOnce(&mut ClusterClient) -> Result<T, String>,
     ) -> Result<T, String> {
         // The client times out first, so that its error can name the step that it was waiting for.
         let task = async { work(&mut self.connect_as(ADMIN_CLIENT_ID, self.timeout.mul_f64(0.9)).await?).await };
@@ -55,18 +55,21 @@ impl BrokerArgs {
     }
 
     /// The same for work that changes something.
-    pub(super) fn change<T>(&self, work: impl AsyncFnOnce(&mut Cluster) -> Result<T, String>) -> Result<T, String> {
+    pub(super) fn change<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut ClusterClient) -> Result<T, String>,
+    ) -> Result<T, String> {
         self.servers.announce();
         self.with_cluster(work)
     }
 
-    pub(super) async fn connect(&self, request_timeout: Duration) -> Result<Cluster, String> {
+    pub(super) async fn connect(&self, request_timeout: Duration) -> Result<ClusterClient, String> {
         self.connect_as("oncelog", request_timeout).await
     }
 
-    pub(super) async fn connect_as(&self, client_id: &str, request_timeout: Duration) -> Result<Cluster, String> {
+    pub(super) async fn connect_as(&self, client_id: &str, request_timeout: Duration) -> Result<ClusterClient, String> {
         let bootstrap = self.credentials.bootstrap(&self.servers.addresses()?)?;
-        Cluster::connect(&bootstrap, client_id, request_timeout).await.map_err(connect_error)
+        ClusterClient::connect(&bootstrap, client_id, request_timeout).await.map_err(connect_error)
     }
 }
 
@@ -85,7 +88,7 @@ pub(super) fn run_to_end<T>(task: Pin<&mut dyn Future<Output = T>>) -> io::Resul
 }
 
 /// Returns the partitions with these indexes, or all if there are no indexes.
-pub(super) fn select_partitions(topic: &Topic, indexes: &[i32]) -> Result<Vec<PartitionName>, String> {
+pub(super) fn select_partitions(topic: &TopicMetadata, indexes: &[i32]) -> Result<Vec<PartitionName>, String> {
     if let Some(index) = indexes.iter().find(|index| topic.partitions.iter().all(|one| one.index != **index)) {
         let last = topic.partitions.len().saturating_sub(1);
         return Err(format!("topic {:?} has no partition {index}; its last is {last}", topic.name));

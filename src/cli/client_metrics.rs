@@ -3,7 +3,7 @@
 use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use oncelog_admin_api::Page;
+use oncelog_admin_api::ListPage;
 use oncelog_admin_api::client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_admin_api::{ClientReport, DataPoint, ReportingClient};
 use oncelog_config::HostPort;
@@ -39,7 +39,7 @@ pub(crate) fn run(args: &ClientMetrics, admin: &AdminPort) -> Result<String, Str
     })
 }
 
-fn clients(page: &Page<ReportingClient>) -> String {
+fn clients(page: &ListPage<ReportingClient>) -> String {
     if page.items.is_empty() {
         return "No client has pushed metrics recently. Clients push only what a subscription asks for; create one \
                 with kafka-client-metrics.sh.\n"

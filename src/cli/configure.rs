@@ -3,7 +3,7 @@
 use clap::Args;
 use serde::Serialize;
 
-use oncelog_client::{Cluster, Configured, SettingOrigin};
+use oncelog_client::{ClusterClient, ConfigResource, SettingOrigin};
 
 use super::broker::explain;
 use super::table::{done, escape};
@@ -37,10 +37,10 @@ enum Named<'a> {
     Group(&'a str),
 }
 
-const fn word(of: Configured) -> &'static str {
+const fn word(of: ConfigResource) -> &'static str {
     match of {
-        Configured::Topic => "topic",
-        Configured::Group => "group",
+        ConfigResource::Topic => "topic",
+        ConfigResource::Group => "group",
     }
 }
 
@@ -52,8 +52,8 @@ impl Changes {
 
     pub(super) async fn apply(
         &self,
-        cluster: &mut Cluster,
-        of: Configured,
+        cluster: &mut ClusterClient,
+        of: ConfigResource,
         name: &str,
         as_json: bool,
     ) -> Result<String, String> {
@@ -73,7 +73,7 @@ impl Changes {
         };
         let action = if is_changed { "changed" } else { "unchanged" };
         let set = self.settings.iter().map(|(key, _)| key.as_str()).collect();
-        let of = if of == Configured::Topic { Named::Topic(name) } else { Named::Group(name) };
+        let of = if of == ConfigResource::Topic { Named::Topic(name) } else { Named::Group(name) };
         done(as_json, &Altered { of, action, set, removed, not_set }, &sentence)
     }
 
@@ -81,8 +81,8 @@ impl Changes {
     /// brokers silently accept their removal.
     async fn removable(
         &self,
-        cluster: &mut Cluster,
-        of: Configured,
+        cluster: &mut ClusterClient,
+        of: ConfigResource,
         name: &str,
     ) -> Result<(Vec<&str>, Vec<&str>), String> {
         if self.remove.is_empty() {

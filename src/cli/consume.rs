@@ -14,10 +14,10 @@ use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, StringValue
 use tokio::time::{Instant, sleep};
 
 use oncelog_client::codes::OFFSET_OUT_OF_RANGE;
-use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
-use oncelog_config::{ConfigError, Flags};
+use oncelog_client::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
+use oncelog_config::{ConfigError, ConfigFlags};
 use oncelog_engine::{SortedMap, SortedSet, TopicId};
-use oncelog_payload::{Condition, Filter};
+use oncelog_payload::{FieldCondition, SearchFilter};
 
 use super::broker::{BrokerArgs, Offsets, block_on, explain, offset_in_each, select_partitions};
 use super::names::TopicName;
@@ -95,7 +95,7 @@ pub(crate) struct Consume {
     key: Option<String>,
     /// Print only records whose JSON or decoded value has this field, such as customer.id=42; may be repeated
     #[arg(long = "where", value_name = "FIELD=VALUE")]
-    conditions: Vec<Condition>,
+    conditions: Vec<FieldCondition>,
     /// Print only records whose timestamp is not later than this time or age
     #[arg(long, value_name = "TIME", conflicts_with_all = ["group", "follow"], value_parser = values::time_or_age)]
     until: Option<i64>,
@@ -180,12 +180,12 @@ impl Consume {
         self.since.map_or(self.from, Start::since)
     }
 
-    pub(crate) fn registry(&self, flags: Flags) -> Result<Registered, ConfigError> {
+    pub(crate) fn registry(&self, flags: ConfigFlags) -> Result<Registered, ConfigError> {
         if self.raw { Ok(Registered::Unwanted) } else { Registered::find(self.schema_registry.as_deref(), flags) }
     }
 
-    fn filter(&self) -> Filter {
-        Filter {
+    fn filter(&self) -> SearchFilter {
+        SearchFilter {
             text: self.search.clone().unwrap_or_default(),
             key: self.key.clone(),
             conditions: self.conditions.clone(),
@@ -242,7 +242,7 @@ impl Consume {
         })?
     }
 
-    async fn bounds(&self, cluster: &mut Cluster, parts: &[PartitionName]) -> Result<Bounds, String> {
+    async fn bounds(&self, cluster: &mut ClusterClient, parts: &[PartitionName]) -> Result<Bounds, String> {
         let mut end_isolation = self.fetched_isolation();
         let mut hiding = Vec::new();
         for topic in self.topics().into_iter().filter(|_| end_isolation == Isolation::ReadUncommitted) {

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use clap::Args;
 use rustls::ClientConfig;
 
-use oncelog_admin_api::client::{AdminPort, Authorization};
-use oncelog_auth::tls::{Trust, client_config};
-use oncelog_client::{Bootstrap, Login, Security};
+use oncelog_admin_api::client::{AdminAuthorization, AdminPort};
+use oncelog_auth::tls::{ServerTrust, client_config};
+use oncelog_client::{BootstrapOptions, ClientSecurity, SaslLogin};
 use oncelog_config::{
-    CERTS_DIR, ClientAuth, Config, Environment, HostPort, KeyPairFiles, Mechanism, Secret, Source, Store,
+    CERTS_DIR, ClientAuth, Config, Environment, HostPort, KeyPairFiles, KeyStore, Mechanism, PemSource, Secret,
 };
 use oncelog_store::names::LOCAL_TOKEN;
 
@@ -47,22 +47,25 @@ pub(crate) struct Credentials {
 
 impl Credentials {
     /// Returns the options for connecting to the Kafka brokers at these addresses.
-    pub(crate) fn bootstrap(&self, addresses: &[HostPort]) -> Result<Bootstrap, String> {
+    pub(crate) fn bootstrap(&self, addresses: &[HostPort]) -> Result<BootstrapOptions, String> {
         let named = || {
             variable("MECHANISM").map(|name| mechanism(&name).map_err(|why| format!("ONCELOG_CLIENT_MECHANISM: {why}")))
         };
         let login = match (self.authorization()?, self.mechanism.map(Ok).or_else(named).transpose()?) {
             (None, None) => None,
-            (Some(Authorization::Bearer(secret)), _) => {
-                Some(Login { mechanism: Mechanism::OAuthBearer, user: String::new(), secret })
+            (Some(AdminAuthorization::Bearer(secret)), _) => {
+                Some(SaslLogin { mechanism: Mechanism::OAuthBearer, user: String::new(), secret })
             }
             (_, Some(Mechanism::OAuthBearer)) => return Err("OAUTHBEARER needs --token-file".to_owned()),
             (None, Some(mechanism)) => return Err(format!("{} needs --user", mechanism.as_str())),
-            (Some(Authorization::Basic(user, secret)), mechanism) => {
-                Some(Login { mechanism: mechanism.unwrap_or(Mechanism::ScramSha256), user, secret })
+            (Some(AdminAuthorization::Basic(user, secret)), mechanism) => {
+                Some(SaslLogin { mechanism: mechanism.unwrap_or(Mechanism::ScramSha256), user, secret })
             }
         };
-        Ok(Bootstrap { addresses: addresses.to_vec(), security: Security { tls: self.tls_config()?, login } })
+        Ok(BootstrapOptions {
+            addresses: addresses.to_vec(),
+            security: ClientSecurity { tls: self.tls_config()?, login },
+        })
     }
 
     /// Returns the options for an admin port given with `--admin`. The token in the local settings is never sent there.
@@ -77,7 +80,7 @@ impl Credentials {
         let is_refused = config.admin.refuses_remote_passwords && !config.admin.bind.local().is_loopback();
         let authorization = match &config.admin.token {
             Some(token) if self.user.is_none() && self.token_file.is_none() => {
-                (!is_refused).then(|| Authorization::Bearer(token.clone()))
+                (!is_refused).then(|| AdminAuthorization::Bearer(token.clone()))
             }
             Some(_) | None => self.authorization()?,
         };
@@ -100,7 +103,7 @@ impl Credentials {
         let dev = || KeyPairFiles::files(&certs.join("client.crt"), &certs.join("client.key"));
         let identity = self.identity()?.or_else(|| is_dev.then(dev));
         // The broker's certificate need not name the loopback address.
-        let trust = self.ca_file.clone().map_or_else(|| Trust::Pinned(tls.own.cert.clone()), trust);
+        let trust = self.ca_file.clone().map_or_else(|| ServerTrust::Pinned(tls.own.cert.clone()), trust);
         Ok(AdminPort { tls: Some(client_config(&trust, identity.as_ref())?), ..port })
     }
 
@@ -110,7 +113,7 @@ impl Credentials {
         let ca_file = file(self.ca_file.as_deref(), "CA_FILE");
         let identity = self.identity()?;
         let use_tls = self.tls || by_variable || ca_file.is_some() || identity.is_some();
-        use_tls.then(|| client_config(&ca_file.map_or(Trust::System, trust), identity.as_ref())).transpose()
+        use_tls.then(|| client_config(&ca_file.map_or(ServerTrust::System, trust), identity.as_ref())).transpose()
     }
 
     fn identity(&self) -> Result<Option<KeyPairFiles>, String> {
@@ -123,32 +126,32 @@ impl Credentials {
         }
     }
 
-    fn authorization(&self) -> Result<Option<Authorization>, String> {
+    fn authorization(&self) -> Result<Option<AdminAuthorization>, String> {
         if let Some(user) = self.user.clone().or_else(|| variable("USER").filter(|_| self.token_file.is_none())) {
             let password = secret(self.password_file.as_deref(), "PASSWORD")?
                 .ok_or("--user needs a password: give --password-file, or set ONCELOG_CLIENT_PASSWORD")?;
-            return Ok(Some(Authorization::Basic(user, password)));
+            return Ok(Some(AdminAuthorization::Basic(user, password)));
         }
         if self.password_file.is_some() {
             return Err("--password-file needs --user".to_owned());
         }
         match secret(self.token_file.as_deref(), "TOKEN")? {
             Some(token) if !token.is_token() => Err("the token must be printable ASCII without spaces".to_owned()),
-            token => Ok(token.map(Authorization::Bearer)),
+            token => Ok(token.map(AdminAuthorization::Bearer)),
         }
     }
 }
 
-fn trust(ca_file: PathBuf) -> Trust {
-    Trust::Store(store(ca_file, "ONCELOG_CLIENT_CA_PASSWORD"))
+fn trust(ca_file: PathBuf) -> ServerTrust {
+    ServerTrust::Store(store(ca_file, "ONCELOG_CLIENT_CA_PASSWORD"))
 }
 
 /// The password is in this variable, or in the file that the same with `_FILE` names.
-fn store(path: PathBuf, password_setting: &'static str) -> Store {
+fn store(path: PathBuf, password_setting: &'static str) -> KeyStore {
     let name = password_setting.trim_start_matches("ONCELOG_CLIENT_");
-    let in_file = file(None, &format!("{name}_FILE")).map(Source::File);
-    let password = in_file.or_else(|| variable(name).map(|text| Source::Text(Secret::new(text))));
-    Store { source: Source::File(path), password, password_setting }
+    let in_file = file(None, &format!("{name}_FILE")).map(PemSource::File);
+    let password = in_file.or_else(|| variable(name).map(|text| PemSource::Text(Secret::new(text))));
+    KeyStore { source: PemSource::File(path), password, password_setting }
 }
 
 fn variable(name: &str) -> Option<String> {

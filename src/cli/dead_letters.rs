@@ -1,7 +1,7 @@
 //! Warns of the settings under which a share group loses the records that it gives up.
 
 use oncelog_client::codes::{INVALID_TOPIC, UNKNOWN_TOPIC_OR_PARTITION};
-use oncelog_client::{Cluster, Setting};
+use oncelog_client::{ClusterClient, TopicSetting};
 use oncelog_engine::group::share::letters::{COPY_CONFIG, ENABLE_CONFIG, NoTopic, TOPIC_CONFIG};
 
 use super::table::warn;
@@ -10,16 +10,16 @@ const PREFIX_CONFIG: &str = "errors.deadletterqueue.topic.name.prefix";
 const AUTO_CREATE_CONFIG: &str = "errors.deadletterqueue.auto.create.topics.enable";
 const DEFAULT_PREFIX: &str = "dlq.";
 
-fn value<'a>(all: &'a [Setting], name: &str) -> &'a str {
+fn value<'a>(all: &'a [TopicSetting], name: &str) -> &'a str {
     all.iter().find(|setting| setting.name == name).and_then(|setting| setting.value.as_deref()).unwrap_or_default()
 }
 
-fn is_on(all: &[Setting], name: &str) -> bool {
+fn is_on(all: &[TopicSetting], name: &str) -> bool {
     value(all, name).trim().eq_ignore_ascii_case("true")
 }
 
 /// The user may lack the rights to find this out, which is no reason to fail the command.
-pub(super) async fn warn_of_losses(cluster: &mut Cluster, group: &str, has_changed_topic: bool) {
+pub(super) async fn warn_of_losses(cluster: &mut ClusterClient, group: &str, has_changed_topic: bool) {
     let Ok(configs) = cluster.group_settings(group).await else { return };
     let topic = value(&configs, TOPIC_CONFIG);
     let copies = is_on(&configs, COPY_CONFIG);
@@ -34,7 +34,7 @@ pub(super) async fn warn_of_losses(cluster: &mut Cluster, group: &str, has_chang
 }
 
 /// Returns why no dead letter would reach the topic, with the cure.
-async fn obstacle(cluster: &mut Cluster, topic: &str, copies: bool) -> Option<String> {
+async fn obstacle(cluster: &mut ClusterClient, topic: &str, copies: bool) -> Option<String> {
     let broker = cluster.broker_settings().await.ok().filter(|all| all.iter().any(|it| it.name == PREFIX_CONFIG));
     let prefix = broker.as_deref().map_or(DEFAULT_PREFIX, |all| value(all, PREFIX_CONFIG));
     if !topic.starts_with(prefix) {

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use oncelog_admin_api::client::AdminPort;
-use oncelog_config::{Config, ConfigError, Environment, Flags, HostPort, LoadedConfig, hide_url_secrets};
+use oncelog_config::{Config, ConfigError, ConfigFlags, Environment, HostPort, LoadedConfig, hide_url_secrets};
 use oncelog_demo::DemoError;
 use oncelog_tools::{backup, repair, verify};
 
 use crate::group::{Group, GroupCommand};
 use crate::run::cleanup;
-use crate::serving::{Program, serve, serve_temporarily};
+use crate::serving::{ProgramHooks, serve, serve_temporarily};
 use crate::settings::{PACKAGE_CONFIG, configured_data_dir};
 use crate::{Command, Credentials, dev_certs, doctor, fault, servers, storage, txn, warn};
 
@@ -56,7 +56,7 @@ impl CommandFailure {
 }
 
 /// Call this before any thread starts.
-pub fn main(program: &Program) -> ExitCode {
+pub fn main(program: &ProgramHooks) -> ExitCode {
     oncelog_payload::panics::end_process_on_panic();
     match run(program) {
         Ok(code) => code,
@@ -75,7 +75,7 @@ pub fn main(program: &Program) -> ExitCode {
     }
 }
 
-fn run(program: &Program) -> Result<ExitCode, CommandFailure> {
+fn run(program: &ProgramHooks) -> Result<ExitCode, CommandFailure> {
     (program.avoid_host_modules)()
         .map_err(|error| CommandFailure::System(format!("cannot set up the lookup of host names: {error}")))?;
     let (command, flags) = crate::parse(std::env::args_os().skip(1))?;
@@ -178,12 +178,12 @@ fn check_config(loaded: &LoadedConfig) -> Result<(), CommandFailure> {
 }
 
 /// Returns the directory that the command names, or else the configured one.
-fn data_dir(named: Option<&Path>, flags: &Flags) -> Result<PathBuf, ConfigError> {
+fn data_dir(named: Option<&Path>, flags: &ConfigFlags) -> Result<PathBuf, ConfigError> {
     let configured = || configured_data_dir(&load(flags)?.config, flags, Path::new(PACKAGE_CONFIG));
     named.map_or_else(configured, |dir| Ok(dir.to_path_buf()))
 }
 
-fn run_fault(args: &fault::Fault, flags: &Flags) -> Result<ExitCode, CommandFailure> {
+fn run_fault(args: &fault::Fault, flags: &ConfigFlags) -> Result<ExitCode, CommandFailure> {
     let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, flags)?;
     if let Some(fault::FaultCommand::Verdicts { allow_untested }) = args.subcommand {
         let (output, code) = fault::verdicts(args, allow_untested, &admin).map_err(CommandFailure::System)?;
@@ -195,7 +195,7 @@ fn run_fault(args: &fault::Fault, flags: &Flags) -> Result<ExitCode, CommandFail
     print(fault::run(args, &admin, &operator)).map(|()| ExitCode::SUCCESS)
 }
 
-fn run_cluster(args: &crate::cluster::Cluster, flags: &Flags) -> Result<(), CommandFailure> {
+fn run_cluster(args: &crate::cluster::Cluster, flags: &ConfigFlags) -> Result<(), CommandFailure> {
     if std::env::var_os(oncelog_config::UNDER_RUN).is_some() {
         let why = "the broker of `oncelog run` is a single node, so this command could only reach a real cluster";
         return Err(ConfigError(why.to_owned()).into());
@@ -206,7 +206,7 @@ fn run_cluster(args: &crate::cluster::Cluster, flags: &Flags) -> Result<(), Comm
     print(run(&admin, &operator))
 }
 
-fn back_up(args: &storage::Backup, flags: &Flags) -> Result<(), CommandFailure> {
+fn back_up(args: &storage::Backup, flags: &ConfigFlags) -> Result<(), CommandFailure> {
     // The broker reports its data directory. The configured one is a fallback.
     let data_dir = match (load(flags), &args.admin) {
         (Ok(loaded), _) => Some(loaded.config.data_dir),
@@ -221,7 +221,7 @@ fn back_up(args: &storage::Backup, flags: &Flags) -> Result<(), CommandFailure> 
 fn admin(
     named: Option<&HostPort>,
     credentials: &Credentials,
-    flags: &Flags,
+    flags: &ConfigFlags,
 ) -> Result<(AdminPort, String), CommandFailure> {
     let admin = match named {
         Some(admin) => credentials.named_admin(admin),
@@ -252,7 +252,7 @@ fn print_verdict(output: String, code: ExitCode) -> Result<ExitCode, CommandFail
     }
 }
 
-fn load(flags: &Flags) -> Result<LoadedConfig, ConfigError> {
+fn load(flags: &ConfigFlags) -> Result<LoadedConfig, ConfigError> {
     Config::load(flags, &Environment::of_process())
 }
 

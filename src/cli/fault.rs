@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use oncelog_admin_api::Page;
+use oncelog_admin_api::ListPage;
 use oncelog_admin_api::ProbeReport;
 use oncelog_admin_api::client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_admin_api::{FaultResponse, FaultView};
@@ -207,7 +207,7 @@ fn summary(done: &FaultResponse) -> String {
     }
 }
 
-fn list(page: &Page<FaultView>) -> String {
+fn list(page: &ListPage<FaultView>) -> String {
     if page.total == 0 {
         return "there are no active faults\n".to_owned();
     }

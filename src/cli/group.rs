@@ -8,12 +8,13 @@ use tokio::time::Instant;
 
 use oncelog_client::codes::{NON_EMPTY_GROUP, UNKNOWN_MEMBER_ID};
 use oncelog_client::{
-    ClientError, Cluster, Configured, HeldTask, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin,
+    ClientError, ClusterClient, ConfigResource, HeldTask, Isolation, OffsetSpec, PartitionName, SettingOrigin,
+    TopicSetting,
 };
-use oncelog_engine::coordinator::diagnosis::{Cause, Diagnosis, GroupStatus};
+use oncelog_engine::coordinator::diagnosis::{Diagnosis, DiagnosisCause, GroupStatus};
 use oncelog_engine::group::GroupType;
 use oncelog_engine::group::share::letters::TOPIC_CONFIG;
-use oncelog_engine::group::streams::Role;
+use oncelog_engine::group::streams::TaskRole;
 use oncelog_engine::{SortedMap, SortedSet};
 
 use super::audit::Audit;
@@ -95,7 +96,7 @@ impl Group {
             GroupCommand::Reset(reset) => reset.run(broker, as_json),
             GroupCommand::Settings { name } => broker.with_cluster(async |cluster| self.settings(cluster, name).await),
             GroupCommand::Set { name, changes } => broker.change(async |cluster| {
-                let said = changes.apply(cluster, Configured::Group, name, as_json).await?;
+                let said = changes.apply(cluster, ConfigResource::Group, name, as_json).await?;
                 dead_letters::warn_of_losses(cluster, name, changes.touch(TOPIC_CONFIG)).await;
                 Ok(said)
             }),
@@ -120,14 +121,14 @@ impl Group {
         }
     }
 
-    async fn settings(&self, cluster: &mut Cluster, name: &str) -> Result<String, String> {
+    async fn settings(&self, cluster: &mut ClusterClient, name: &str) -> Result<String, String> {
         let found = cluster.group_settings(name).await.map_err(|failure| explain("group", name, &failure))?;
         let rows: Vec<SettingRow> = found.into_iter().map(SettingRow::of).collect();
         let cells = |row: &SettingRow| vec![cell(&row.name), cell(&row.value), row.set_for.to_owned()];
         if self.json { json(&rows) } else { Ok(with_header(&["SETTING", "VALUE", "SET FOR"], rows.iter().map(cells))) }
     }
 
-    async fn list(&self, cluster: &mut Cluster) -> Result<String, String> {
+    async fn list(&self, cluster: &mut ClusterClient) -> Result<String, String> {
         let groups = cluster.groups().await.map_err(|failure| failure.to_string())?;
         let deadline = Instant::now() + self.broker.timeout / 2;
         let mut rows = Vec::new();
@@ -166,7 +167,7 @@ impl Group {
         Ok(with_header(&["GROUP", "STATE", "PROTOCOL", "TYPE", "LAG", "LAG AGE", "DIAGNOSIS"], rows.iter().map(cells)))
     }
 
-    async fn show(&self, cluster: &mut Cluster, name: &str) -> Result<String, String> {
+    async fn show(&self, cluster: &mut ClusterClient, name: &str) -> Result<String, String> {
         let output = describe(cluster, name).await.map_err(|failure| explain("group", name, &failure))?;
         if output.kind == GroupType::Share.name() {
             dead_letters::warn_of_losses(cluster, name, false).await;
@@ -255,13 +256,13 @@ fn why_stuck(status: &GroupStatus) -> Vec<String> {
     sentences
 }
 
-fn with_remedy(cause: &Cause) -> String {
+fn with_remedy(cause: &DiagnosisCause) -> String {
     let remedy = if cause.instance_id.is_some() { " `oncelog group remove-member` removes it now." } else { "" };
     cause.message.replace(char::is_control, " ") + remedy
 }
 
 /// Explains a failure on a group. If the group has members, it names those that are away, which nobody can stop.
-pub(super) async fn explain_with_absences(cluster: &mut Cluster, name: &str, failure: &ClientError) -> String {
+pub(super) async fn explain_with_absences(cluster: &mut ClusterClient, name: &str, failure: &ClientError) -> String {
     let mut text = explain("group", name, failure);
     if failure.code() == Some(NON_EMPTY_GROUP)
         && let Ok(Some(status)) = cluster.group_status(name).await
@@ -273,7 +274,7 @@ pub(super) async fn explain_with_absences(cluster: &mut Cluster, name: &str, fai
     text
 }
 
-async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, ClientError> {
+async fn describe(cluster: &mut ClusterClient, name: &str) -> Result<GroupOutput, ClientError> {
     let group = cluster.group(name).await?;
     let settings = match cluster.group_settings(name).await {
         // The user may not describe them, or the broker is too old to have any.
@@ -294,7 +295,7 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
         row.lag_to_end = row.lag_to_end.zip(row.lag).map(|(to_end, lag)| to_end - lag);
         row.lag = row.lag.and(Some(0));
     }
-    let is_own = |setting: &Setting| setting.source == SettingOrigin::Topic;
+    let is_own = |setting: &TopicSetting| setting.source == SettingOrigin::Topic;
     let member = |item: oncelog_client::MemberDetails| MemberRow {
         member: item.id,
         client: item.client,
@@ -326,15 +327,15 @@ fn task_rows(tasks: &[HeldTask], offsets: &[OffsetRow]) -> Vec<TaskRow> {
         member: task.member.clone(),
         client: task.client.clone(),
         lag: match task.role {
-            Role::Active => task.inputs.iter().map(|part| *lags.get(&(&*part.topic, part.index))?).sum(),
-            Role::Standby => task.changelog_lag,
+            TaskRole::Active => task.inputs.iter().map(|part| *lags.get(&(&*part.topic, part.index))?).sum(),
+            TaskRole::Standby => task.changelog_lag,
         },
     };
     tasks.into_iter().map(row).collect()
 }
 
 async fn committed_offsets(
-    cluster: &mut Cluster,
+    cluster: &mut ClusterClient,
     name: &str,
     members: &[oncelog_client::MemberDetails],
 ) -> Result<Vec<OffsetRow>, ClientError> {
@@ -360,9 +361,9 @@ async fn committed_offsets(
 
 /// Only the broker knows which records above a start offset are done, so the lag is the one that it reports.
 async fn share_offsets(
-    cluster: &mut Cluster,
+    cluster: &mut ClusterClient,
     name: &str,
-    settings: Option<&[Setting]>,
+    settings: Option<&[TopicSetting]>,
 ) -> Result<Vec<OffsetRow>, ClientError> {
     let level = settings.and_then(|all| all.iter().find(|it| it.name == "share.isolation.level")?.value.as_deref());
     let starts = cluster.start_offsets(name).await?;
@@ -415,7 +416,7 @@ struct SettingRow {
 }
 
 impl SettingRow {
-    fn of(setting: Setting) -> Self {
+    fn of(setting: TopicSetting) -> Self {
         let set_for = if setting.source == SettingOrigin::Topic { "this group" } else { "all groups" };
         Self { name: setting.name, value: setting.value.unwrap_or_default(), set_for }
     }

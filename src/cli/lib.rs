@@ -49,11 +49,11 @@ use std::ffi::OsString;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use oncelog_config::{ConfigError, Flags, HostPort};
+use oncelog_config::{ConfigError, ConfigFlags, HostPort};
 
 pub(crate) use credentials::Credentials;
 pub use dispatch::main;
-pub use serving::Program;
+pub use serving::ProgramHooks;
 use table::warn;
 
 const AFTER_HELP: &str = "\
@@ -153,15 +153,15 @@ pub(crate) enum Command {
 const CLIENT_COMMANDS: &[&str] = &["doctor", "demo", "produce", "topic", "group", "trace", "user", "acl", "quota"];
 
 /// Parses the arguments that follow the program name.
-pub(crate) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Command, Flags), ConfigError> {
+pub(crate) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Command, ConfigFlags), ConfigError> {
     let words = std::iter::once(OsString::from("oncelog")).chain(words);
     let matches = match grammar().try_get_matches_from(words) {
         Ok(matches) => matches,
         Err(help) if help.kind() == ErrorKind::DisplayHelp => {
-            return Ok((Command::Help(help.to_string()), Flags::default()));
+            return Ok((Command::Help(help.to_string()), ConfigFlags::default()));
         }
         Err(version) if version.kind() == ErrorKind::DisplayVersion => {
-            return Ok((Command::Version, Flags::default()));
+            return Ok((Command::Version, ConfigFlags::default()));
         }
         Err(error) => return Err(errors::sentence(&error)),
     };
@@ -169,7 +169,7 @@ pub(crate) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Comman
     let flags = settings::read(&matches);
     let name = matches.subcommand_name().filter(|name| CLIENT_COMMANDS.contains(name));
     match (name, line.command.unwrap_or(Command::Serve)) {
-        (Some(name), _) if flags != Flags::default() => Err(ConfigError(format!(
+        (Some(name), _) if flags != ConfigFlags::default() => Err(ConfigError(format!(
             "oncelog {name} is a Kafka client and reads no settings, so it does not accept --config, --data-dir or --set"
         ))),
         // The demo writes without end, so it never guesses its broker.

@@ -16,9 +16,9 @@ use oncelog_client::codes::{
     NOT_ENOUGH_REPLICAS_AFTER_APPEND, PRODUCER_FENCED, RECORD_LIST_TOO_LARGE, REQUEST_TIMED_OUT,
     TOPIC_AUTHORIZATION_FAILED,
 };
-use oncelog_client::{ClientError, PartitionName, Producer, Record, Setting, partition_for};
+use oncelog_client::{ClientError, KafkaProducer, PartitionName, RecordToWrite, TopicSetting, partition_for};
 use oncelog_clock::Clock;
-use oncelog_config::{ConfigError, Flags};
+use oncelog_config::{ConfigError, ConfigFlags};
 
 use super::broker::{BrokerArgs, block_on, explain, select_partitions};
 use super::consume::output::Registered;
@@ -81,7 +81,7 @@ pub(crate) struct Produce {
 }
 
 impl Produce {
-    pub(crate) fn registry(&self, flags: Flags) -> Result<Registered, ConfigError> {
+    pub(crate) fn registry(&self, flags: ConfigFlags) -> Result<Registered, ConfigError> {
         Registered::find(self.schemas.schema_registry.as_deref(), flags)
     }
 
@@ -115,8 +115,8 @@ impl Produce {
         };
         let timeout_ms = i32::try_from(self.transaction_timeout.as_millis()).unwrap_or(i32::MAX);
         let producer = match &self.transactional_id {
-            Some(id) => Producer::transactional(cluster, id, timeout_ms).await,
-            None => Producer::idempotent(cluster).await,
+            Some(id) => KafkaProducer::transactional(cluster, id, timeout_ms).await,
+            None => KafkaProducer::idempotent(cluster).await,
         };
         let producer = producer.map_err(|failure| self.explain(&failure))?;
         let keyless = partition_for(&now_ms.to_be_bytes(), partitions);
@@ -151,7 +151,7 @@ impl Produce {
 struct Writer<'a> {
     args: &'a Produce,
     /// It is idempotent, so a batch that is sent again is stored once.
-    producer: Producer,
+    producer: KafkaProducer,
     target: Target,
     /// The partition of all records without a key, so that they keep their order.
     keyless: i32,
@@ -186,14 +186,14 @@ impl Writer<'_> {
     }
 
     /// Chooses the partitions of each record.
-    async fn place(&mut self, records: Vec<Addressed>) -> Result<SortedMap<i32, Vec<Record>>, String> {
+    async fn place(&mut self, records: Vec<Addressed>) -> Result<SortedMap<i32, Vec<RecordToWrite>>, String> {
         let only = self.args.partition.or((self.target.partitions == 1).then_some(0));
         let seeks_key = |it: &Addressed| it.partition.or(only).is_none() && is_tombstone(&it.record);
         let needs_keys = records.iter().any(seeks_key);
         if needs_keys {
             self.read_keys().await?;
         }
-        let mut by_partition: SortedMap<i32, Vec<Record>> = SortedMap::new();
+        let mut by_partition: SortedMap<i32, Vec<RecordToWrite>> = SortedMap::new();
         for addressed in records {
             let key = addressed.record.key.as_deref();
             let holding = key.filter(|_| seeks_key(&addressed)).map(|key| self.keys.partitions_of(key));
@@ -222,7 +222,7 @@ impl Writer<'_> {
         })
     }
 
-    async fn write(&mut self, by_partition: SortedMap<i32, Vec<Record>>) -> Result<(), ClientError> {
+    async fn write(&mut self, by_partition: SortedMap<i32, Vec<RecordToWrite>>) -> Result<(), ClientError> {
         let mut unsent: Vec<Unsent<'_>> = by_partition.iter().map(|(index, all)| (*index, batches(all))).collect();
         // The failure that has lowered it may have had another cause, such as a restart of the broker.
         self.at_once = BATCHES_PER_REQUEST.min(self.at_once * 2);
@@ -316,13 +316,13 @@ impl Writer<'_> {
 }
 
 /// A partition, and its batches that are not stored yet.
-type Unsent<'a> = (i32, VecDeque<&'a [Record]>);
+type Unsent<'a> = (i32, VecDeque<&'a [RecordToWrite]>);
 
-fn is_tombstone(record: &Record) -> bool {
+fn is_tombstone(record: &RecordToWrite) -> bool {
     record.key.is_some() && record.value.is_none()
 }
 
-fn batches(records: &[Record]) -> VecDeque<&[Record]> {
+fn batches(records: &[RecordToWrite]) -> VecDeque<&[RecordToWrite]> {
     let bytes: usize = records.iter().map(memory_bytes).sum();
     records.chunks(records.len().div_ceil(bytes.div_ceil(BATCH_BYTES))).collect()
 }
@@ -335,7 +335,7 @@ fn commit_in_doubt(failure: &ClientError) -> String {
 }
 
 /// There are no settings if the user may not read them.
-fn expiry(settings: &[Setting], now_ms: i64) -> Expiry {
+fn expiry(settings: &[TopicSetting], now_ms: i64) -> Expiry {
     if settings.is_empty() {
         return Expiry::UnknownBefore(now_ms.saturating_sub(NEW_RECORD_MS));
     }
@@ -343,7 +343,7 @@ fn expiry(settings: &[Setting], now_ms: i64) -> Expiry {
 }
 
 /// Returns the age at which the topic deletes a record, if the producer's timestamp decides that.
-fn retention_ms(settings: &[Setting]) -> Option<i64> {
+fn retention_ms(settings: &[TopicSetting]) -> Option<i64> {
     let value = |name: &str| settings.iter().find(|setting| setting.name == name)?.value.as_deref();
     let applies = value("cleanup.policy")?.contains("delete") && value("message.timestamp.type")? == "CreateTime";
     value("retention.ms")?.parse().ok().filter(|ms| applies && *ms >= 0)

@@ -5,9 +5,9 @@ use clap::{Args, Subcommand};
 use oncelog_config::units::size_bytes;
 use serde::Serialize;
 
-use oncelog_client::Cluster;
+use oncelog_client::ClusterClient;
 use oncelog_engine::SortedMap;
-use oncelog_engine::quota::{Direction, QuotaChange};
+use oncelog_engine::quota::{QuotaChange, QuotaDirection};
 
 use super::broker::BrokerArgs;
 use super::table::{done, escape, json, with_header};
@@ -129,7 +129,7 @@ impl Quota {
             }
             QuotaCommand::Remove { entity, keys } => {
                 let names = entity.names();
-                let both = Direction::ALL.map(|direction| direction.key().to_owned());
+                let both = QuotaDirection::ALL.map(|direction| direction.key().to_owned());
                 let wanted = if keys.is_empty() { both.as_slice() } else { keys };
                 // Brokers silently accept the removal of a quota that is not set, such as one with a misspelt name.
                 let set =
@@ -155,7 +155,7 @@ impl Quota {
 
     async fn change(
         &self,
-        cluster: &mut Cluster,
+        cluster: &mut ClusterClient,
         entity: &Names,
         operations: Vec<(String, Option<f64>)>,
         action: &'static str,
@@ -168,7 +168,7 @@ impl Quota {
     }
 }
 
-async fn rows(cluster: &mut Cluster) -> Result<Vec<Row>, String> {
+async fn rows(cluster: &mut ClusterClient) -> Result<Vec<Row>, String> {
     let found = cluster.quotas().await.map_err(|failure| failure.to_string())?;
     let row = |QuotaChange { entity, mut operations }| {
         let (key, value) = operations.pop()?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use tokio::time::Instant;
 
-use oncelog_client::redrive::{self, Mode, RedriveError, Redriven};
+use oncelog_client::redrive::{self, RedriveError, RedriveMode, RedriveResult};
 
 use super::broker::{BrokerArgs, block_on};
 use super::table::{done, escape};
@@ -42,10 +42,10 @@ impl Redrive {
             broker.servers.announce();
         }
         let sent = block_on(async {
-            let plan = redrive::Redrive {
+            let plan = redrive::RedriveRequest {
                 group: &self.name,
                 topic: self.from.as_deref(),
-                mode: if self.dry_run { Mode::Count } else { Mode::Send },
+                mode: if self.dry_run { RedriveMode::Count } else { RedriveMode::Send },
                 skips_lost: self.skip_lost,
                 max_records: self.max_records.unwrap_or(u64::MAX),
                 until: Instant::now() + SEND_TIME,
@@ -64,7 +64,7 @@ impl Redrive {
         done(as_json, &sent, &self.sentences(&sent))
     }
 
-    fn sentences(&self, sent: &Redriven) -> String {
+    fn sentences(&self, sent: &RedriveResult) -> String {
         let records = if sent.records == 1 { "1 record".to_owned() } else { format!("{} records", sent.records) };
         let verb = if self.dry_run { "would be sent back" } else { "sent back in one transaction" };
         let notes = [

@@ -5,7 +5,7 @@ use clap::{Args, arg};
 use serde::Serialize;
 
 use oncelog_client::codes::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP};
-use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
+use oncelog_client::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName};
 use oncelog_clock::Clock;
 use oncelog_config::units::duration_ms;
 use oncelog_engine::group::GroupType;
@@ -131,7 +131,7 @@ impl Reset {
         if as_json { json(&plan.rows()) } else { Ok(format!("{shown}{end}\n")) }
     }
 
-    async fn plan(&self, cluster: &mut Cluster, as_json: bool) -> Result<Plan, String> {
+    async fn plan(&self, cluster: &mut ClusterClient, as_json: bool) -> Result<Plan, String> {
         let (is_active, kind) = match cluster.group(&self.name).await {
             Ok(group) => (!group.members.is_empty(), group.kind),
             // A group may be given its first offsets before it has ever had a member.
@@ -154,7 +154,7 @@ impl Reset {
         Ok(Plan { is_active, kind, committed, targets, skipped })
     }
 
-    async fn apply(&self, cluster: &mut Cluster, plan: &Plan) -> Result<(), String> {
+    async fn apply(&self, cluster: &mut ClusterClient, plan: &Plan) -> Result<(), String> {
         let Plan { kind, committed, targets, .. } = plan;
         let before = self.committed(cluster, *kind).await?;
         if targets.keys().any(|part| before.get(part) != committed.get(part)) {
@@ -181,7 +181,7 @@ impl Reset {
         Ok(())
     }
 
-    async fn committed(&self, cluster: &mut Cluster, kind: GroupType) -> Result<Offsets, String> {
+    async fn committed(&self, cluster: &mut ClusterClient, kind: GroupType) -> Result<Offsets, String> {
         if kind == GroupType::Share {
             let starts = cluster.start_offsets(&self.name).await.map_err(|failure| self.explain(&failure))?;
             return Ok(starts.into_iter().map(|(part, start)| (part, start.offset)).collect());
@@ -194,7 +194,7 @@ impl Reset {
     }
 
     /// Returns the selected partitions. Fails if `--topic` names one that does not exist.
-    async fn chosen(&self, cluster: &mut Cluster, committed: &Offsets) -> Result<Vec<PartitionName>, String> {
+    async fn chosen(&self, cluster: &mut ClusterClient, committed: &Offsets) -> Result<Vec<PartitionName>, String> {
         if self.topics.is_empty() {
             let found = cluster.existing(&committed.keys().cloned().collect()).await;
             let found = found.map_err(|failure| failure.to_string())?;
@@ -214,7 +214,7 @@ impl Reset {
 impl ResetPosition {
     async fn moves(
         &self,
-        cluster: &mut Cluster,
+        cluster: &mut ClusterClient,
         parts: &[PartitionName],
         committed: &Offsets,
     ) -> Result<SortedMap<PartitionName, PlannedMove>, String> {

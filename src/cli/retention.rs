@@ -1,7 +1,7 @@
 //! Tells whether a change of a topic's configs deletes records that the topic has now. It needs only Kafka's requests.
 
 use oncelog_client::codes::TOPIC_AUTHORIZATION_FAILED;
-use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, Setting, SettingOrigin};
+use oncelog_client::{ClientError, ClusterClient, Isolation, OffsetSpec, SettingOrigin, TopicSetting};
 use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_engine::catalog::{StricterCleanup, TopicSettings};
@@ -13,7 +13,7 @@ const KEYS: [&str; 4] = ["cleanup.policy", "min.compaction.lag.ms", "retention.b
 
 /// Returns why the changes delete records, or may do so, as the end of a sentence.
 pub(super) async fn deletion(
-    cluster: &mut Cluster,
+    cluster: &mut ClusterClient,
     topic: &str,
     changes: &Changes,
 ) -> Result<Option<String>, ClientError> {
@@ -57,7 +57,7 @@ pub(super) async fn deletion(
 }
 
 /// An invalid value counts as no change, because the broker refuses it.
-fn stricter(present: &[Setting], changes: &Changes) -> StricterCleanup {
+fn stricter(present: &[TopicSetting], changes: &Changes) -> StricterCleanup {
     let levels = Config::builtin().broker_levels();
     let before = present.iter().map(|setting| (setting.name.clone(), setting.value.clone()));
     let after = before.clone().chain(changes.settings.iter().map(|(key, value)| (key.clone(), Some(value.clone()))));

@@ -7,8 +7,8 @@ use std::time::Duration;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use oncelog_broker::telemetry;
-use oncelog_config::{BuildFacts, Config, ConfigError, Environment, Flags, LoadedConfig};
-use oncelog_server::Dependencies;
+use oncelog_config::{BuildFacts, Config, ConfigError, ConfigFlags, Environment, LoadedConfig};
+use oncelog_server::BrokerDependencies;
 
 use crate::dispatch::CommandFailure;
 use crate::run::{Run, cleanup, end_like};
@@ -20,7 +20,7 @@ const RETURN_INTERVAL: Duration = Duration::from_secs(1);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What only the program's own crate has: the facts of its build, and its calls into C.
-pub struct Program {
+pub struct ProgramHooks {
     pub build: BuildFacts,
     pub is_optimized: bool,
     pub avoid_host_modules: fn() -> io::Result<()>,
@@ -29,15 +29,15 @@ pub struct Program {
     pub return_free_memory: fn(),
 }
 
-impl Program {
-    fn load(&self, flags: &Flags) -> Result<LoadedConfig, ConfigError> {
+impl ProgramHooks {
+    fn load(&self, flags: &ConfigFlags) -> Result<LoadedConfig, ConfigError> {
         let mut loaded = Config::load(flags, &Environment::of_process())?;
         loaded.config.build = self.build;
         Ok(loaded)
     }
 }
 
-pub(crate) fn serve(program: &Program, flags: &Flags) -> Result<(), CommandFailure> {
+pub(crate) fn serve(program: &ProgramHooks, flags: &ConfigFlags) -> Result<(), CommandFailure> {
     if let Err(error) = oncelog_server::restore_name() {
         warn(&format!("the process has another name since its restart: {error}"));
     }
@@ -57,17 +57,21 @@ pub(crate) fn serve(program: &Program, flags: &Flags) -> Result<(), CommandFailu
     warn_of_faults(&loaded.config);
     log_memory(&loaded);
     let runtime = runtime(program.return_free_memory)?;
-    let dependencies = Dependencies { traces: telemetry.traces(), ..Dependencies::real(&loaded.config) };
+    let dependencies = BrokerDependencies { traces: telemetry.traces(), ..BrokerDependencies::real(&loaded.config) };
     let ended = runtime.block_on(oncelog_server::serve(loaded.config, dependencies));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     telemetry.finish();
     Ok(ended?)
 }
 
-pub(crate) fn serve_temporarily(program: &Program, args: &Run, flags: Flags) -> Result<ExitCode, CommandFailure> {
+pub(crate) fn serve_temporarily(
+    program: &ProgramHooks,
+    args: &Run,
+    flags: ConfigFlags,
+) -> Result<ExitCode, CommandFailure> {
     let mut cleanup = cleanup::Cleanup::start().map_err(CommandFailure::Run)?;
     let LoadedConfig { config, notes, .. } =
-        program.load(&Flags { temporary_dir: Some(cleanup.dir.clone()), ..args.with_port(flags) })?;
+        program.load(&ConfigFlags { temporary_dir: Some(cleanup.dir.clone()), ..args.with_port(flags) })?;
     let telemetry = telemetry::init(&config).map_err(CommandFailure::System)?;
     for note in &notes {
         tracing::warn!("{note}");
@@ -77,14 +81,14 @@ pub(crate) fn serve_temporarily(program: &Program, args: &Run, flags: Flags) -> 
         warn_of_faults(&config);
     }
     let runtime = runtime(program.return_free_memory)?;
-    let dependencies = Dependencies {
+    let dependencies = BrokerDependencies {
         traces: telemetry.traces(),
         // A restart of this process would run the command a second time.
         on_broken: Box::new(|error| {
             tracing::error!(%error, "storage failed, so the temporary broker and its command are stopped");
             std::process::exit(1);
         }),
-        ..Dependencies::real(&config)
+        ..BrokerDependencies::real(&config)
     };
     let running = runtime.block_on(oncelog_server::start(config.clone(), dependencies))?;
     let status = args.lend(&config, &running, &mut cleanup);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::ValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
-use oncelog_config::{Config, ConfigError, Flags};
+use oncelog_config::{Config, ConfigError, ConfigFlags};
 
 use super::{CLIENT_COMMANDS, values};
 
@@ -50,8 +50,8 @@ fn with_flags(command: Command) -> Command {
 }
 
 /// Collects the flags in command-line order.
-pub(super) fn read(matches: &ArgMatches) -> Flags {
-    let mut flags = Flags::default();
+pub(super) fn read(matches: &ArgMatches) -> ConfigFlags {
+    let mut flags = ConfigFlags::default();
     for level in levels(matches).take_while(|level| level.try_contains_id(SET).is_ok()) {
         if let Some(file) = level.get_one::<PathBuf>(CONFIG) {
             flags.config = Some(file.clone());
@@ -77,7 +77,7 @@ pub(super) fn levels(matches: &ArgMatches) -> impl Iterator<Item = &ArgMatches> 
 /// that is meant, and a command would succeed there.
 pub(crate) fn configured_data_dir(
     config: &Config,
-    flags: &Flags,
+    flags: &ConfigFlags,
     package_config: &Path,
 ) -> Result<PathBuf, ConfigError> {
     if config.given.contains("data_dir") || flags.config.is_some() || matches!(package_config.try_exists(), Ok(false)) {
@@ -100,12 +100,15 @@ mod tests {
     #[test]
     fn beside_a_packaged_service_the_data_directory_must_be_named() {
         let (dir, file) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
-        let named = Flags { set: vec![("data_dir".into(), "./data".into(), "--data-dir".into())], ..Flags::default() };
+        let named = ConfigFlags {
+            set: vec![("data_dir".into(), "./data".into(), "--data-dir".into())],
+            ..ConfigFlags::default()
+        };
         for (flags, package_config, passes) in [
-            (Flags::default(), dir.path().join("missing"), true),
-            (Flags::default(), file.path().into(), false),
+            (ConfigFlags::default(), dir.path().join("missing"), true),
+            (ConfigFlags::default(), file.path().into(), false),
             (named, file.path().into(), true),
-            (Flags { config: Some(file.path().into()), ..Flags::default() }, file.path().into(), true),
+            (ConfigFlags { config: Some(file.path().into()), ..ConfigFlags::default() }, file.path().into(), true),
         ] {
             let environment = Environment { dir: dir.path().into(), ..Environment::default() };
             let config = Config::load(&flags, &environment).unwrap().config;

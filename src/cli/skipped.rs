@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use oncelog_client::{ClientError, Cluster, Isolation, PartitionName};
+use oncelog_client::{ClientError, ClusterClient, Isolation, PartitionName};
 use oncelog_engine::SortedMap;
 
 use super::table::{escape, with_header};
@@ -15,7 +15,7 @@ const FETCHES_PER_PARTITION: usize = 8;
 const TEXT_CHARS: usize = 60;
 
 /// Lists the first committed records in each range. A partition that cannot be read is no reason to refuse the reset.
-pub(super) async fn describe(cluster: &mut Cluster, ranges: &[(&PartitionName, Range<i64>)]) -> String {
+pub(super) async fn describe(cluster: &mut ClusterClient, ranges: &[(&PartitionName, Range<i64>)]) -> String {
     let mut rows = Vec::new();
     let mut notes = Vec::new();
     for (part, range) in ranges.iter().take(MAX_PARTITIONS) {
@@ -48,7 +48,7 @@ pub(super) async fn describe(cluster: &mut Cluster, ranges: &[(&PartitionName, R
 
 /// Also returns the first offset that is not covered.
 async fn first_records(
-    cluster: &mut Cluster,
+    cluster: &mut ClusterClient,
     part: &PartitionName,
     mut left: Range<i64>,
 ) -> Result<(Vec<Vec<String>>, i64), ClientError> {

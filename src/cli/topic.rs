@@ -6,7 +6,8 @@ use serde::Serialize;
 
 use oncelog_client::codes::{OFFSET_OUT_OF_RANGE, POLICY_VIOLATION, TOPIC_AUTHORIZATION_FAILED};
 use oncelog_client::{
-    ClientError, Cluster, Configured, Isolation, OffsetSpec, Partition, PartitionName, Setting, SettingOrigin,
+    ClientError, ClusterClient, ConfigResource, Isolation, OffsetSpec, PartitionMetadata, PartitionName, SettingOrigin,
+    TopicSetting,
 };
 use oncelog_tools::size;
 
@@ -109,7 +110,7 @@ struct NewStart {
 }
 
 impl DeleteRecords {
-    async fn run(&self, cluster: &mut Cluster, as_json: bool) -> Result<String, String> {
+    async fn run(&self, cluster: &mut ClusterClient, as_json: bool) -> Result<String, String> {
         let topic = cluster.topic(&self.name).await.map_err(|failure| explain("topic", &self.name, &failure))?;
         let parts = select_partitions(&topic, &self.partitions)?;
         if self.before.is_some() && self.partitions.is_empty() && parts.len() > 1 {
@@ -183,7 +184,9 @@ impl Topic {
                 done(self.json, &action, &format!("topic {} has {total} partitions", escape(name)))
             }
             TopicCommand::Show { name } => self.show(cluster, name).await,
-            TopicCommand::Set { name, changes, .. } => changes.apply(cluster, Configured::Topic, name, self.json).await,
+            TopicCommand::Set { name, changes, .. } => {
+                changes.apply(cluster, ConfigResource::Topic, name, self.json).await
+            }
             TopicCommand::DeleteRecords(args) => args.run(cluster, self.json).await,
             TopicCommand::Delete { name } => {
                 cluster.delete_topic(name).await.map_err(|failure| explain("topic", name, &failure))?;
@@ -193,7 +196,7 @@ impl Topic {
         })
     }
 
-    async fn list(&self, cluster: &mut Cluster) -> Result<String, String> {
+    async fn list(&self, cluster: &mut ClusterClient) -> Result<String, String> {
         let topics = cluster.topics().await.map_err(|failure| failure.to_string())?;
         // The broker may refuse to report sizes. The list is still useful without them.
         let sizes = cluster.sizes().await.unwrap_or_default();
@@ -210,7 +213,7 @@ impl Topic {
         Ok(with_header(&["TOPIC", "PARTITIONS", "REPLICAS", "SIZE"], rows.iter().map(cells)))
     }
 
-    async fn show(&self, cluster: &mut Cluster, name: &str) -> Result<String, String> {
+    async fn show(&self, cluster: &mut ClusterClient, name: &str) -> Result<String, String> {
         let output = describe(cluster, name).await.map_err(|failure| explain("topic", name, &failure))?;
         if self.json {
             return json(&output);
@@ -236,13 +239,13 @@ impl Topic {
     }
 }
 
-async fn describe(cluster: &mut Cluster, name: &str) -> Result<TopicOutput, ClientError> {
+async fn describe(cluster: &mut ClusterClient, name: &str) -> Result<TopicOutput, ClientError> {
     let topic = cluster.topic(name).await?;
     let parts: Vec<PartitionName> = topic.partitions.iter().map(|info| PartitionName::new(name, info.index)).collect();
     let starts = cluster.readable_offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
     let stable = cluster.readable_offsets(&parts, Isolation::ReadCommitted, OffsetSpec::End).await?;
     let ends = cluster.readable_offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::End).await?;
-    let partition = |(info, part): (&Partition, &PartitionName)| PartitionOutput {
+    let partition = |(info, part): (&PartitionMetadata, &PartitionName)| PartitionOutput {
         partition: info.index,
         leader: info.leader,
         start: starts.get(part).copied(),
@@ -273,7 +276,7 @@ struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
-    fn of(topic: &'a oncelog_client::Topic, bytes: Option<i64>) -> Self {
+    fn of(topic: &'a oncelog_client::TopicMetadata, bytes: Option<i64>) -> Self {
         let replicas = topic.partitions.iter().map(|info| info.replicas).max().unwrap_or(0);
         Self { topic: &topic.name, partitions: topic.partitions.len(), replicas, bytes, internal: topic.internal }
     }
@@ -305,7 +308,7 @@ struct SettingRow {
 
 impl SettingRow {
     /// Returns `None` for a setting that has its default value.
-    fn of(setting: Setting) -> Option<Self> {
+    fn of(setting: TopicSetting) -> Option<Self> {
         let set_for = match setting.source {
             SettingOrigin::Topic => "this topic",
             SettingOrigin::Broker => "the broker",

@@ -13,12 +13,12 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_admin_api::{
-    AbortCause, Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction,
+    AbortCause, ActionReport, BlockedPartition, ListPage, TopicPartition, TxnAction, TxnClientView, TxnView,
 };
-use oncelog_config::{Flags, HostPort};
+use oncelog_config::{ConfigFlags, HostPort};
 use oncelog_engine::coordinator::describe::KafkaTxnState;
 use oncelog_engine::coordinator::diagnosis::LONG_HELD_MS;
-use oncelog_engine::history::Cause;
+use oncelog_engine::history::RecordedAbortCause;
 
 use super::table::{escape, json, table, time};
 use super::{Credentials, settings, values};
@@ -161,13 +161,13 @@ const LONG_OPEN: &str = "/v1/transactions?state=Ongoing&open_longer_than_ms=1000
 const ACTION_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Runs the command and returns its output. A change names `operator` as the requester.
-pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -> Result<String, String> {
+pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &ConfigFlags) -> Result<String, String> {
     let path_of = |id: &str| format!("/v1/transactions/{}", utf8_percent_encode(id, NON_ALPHANUMERIC));
     let get =
         |path: &str| response_body(admin, &AdminRequest { method: "GET", path, operator: None }, RESPONSE_TIMEOUT);
     let show =
         |body: String, text: &dyn Fn(&str) -> Result<String, String>| if txn.json { Ok(body) } else { text(&body) };
-    let act = |id: &str, action: Action| {
+    let act = |id: &str, action: TxnAction| {
         let path = format!("{}/{}", path_of(id), action.name());
         let request = AdminRequest { method: "POST", path: &path, operator: Some(operator) };
         show(response_body(admin, &request, ACTION_TIMEOUT)?, &|body| {
@@ -186,7 +186,7 @@ pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -
         }
         TxnCommand::History(args) => args.run(txn, admin),
         TxnCommand::Show(Show { id: Some(id), .. }) => show(get(&path_of(id))?, &|body| {
-            let txn: Transaction = parse_body(body)?;
+            let txn: TxnView = parse_body(body)?;
             Ok(describe(&txn, history::facts_of(id, txn.last_abort.is_none(), admin)))
         }),
         TxnCommand::Show(Show { input: Some(record), .. }) => history::readers_of(record, txn, admin),
@@ -200,8 +200,8 @@ pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -
             }
             whole::print_records(txn, args, &parse_body(&body)?, flags).map(|()| String::new())
         }
-        TxnCommand::Abort(Id { id }) => act(id, Action::Abort),
-        TxnCommand::Fence(Id { id }) => act(id, Action::Fence),
+        TxnCommand::Abort(Id { id }) => act(id, TxnAction::Abort),
+        TxnCommand::Fence(Id { id }) => act(id, TxnAction::Fence),
         TxnCommand::Lost => lost.list(txn.prefix.as_deref().unwrap_or_default()),
         TxnCommand::Replay(args) => lost.replay(args),
         TxnCommand::Dismiss(args) => lost.dismiss(args),
@@ -230,7 +230,7 @@ fn query(txn: &Txn) -> String {
     query.join("&")
 }
 
-fn list(page: &Page<Transaction>) -> String {
+fn list(page: &ListPage<TxnView>) -> String {
     let head =
         ["TRANSACTIONAL ID", "STATE", "OPEN FOR", "TIME LEFT", "PRODUCER", "PARTITIONS", "CLIENT"].map(str::to_owned);
     let mut rows = vec![head.to_vec()];
@@ -250,7 +250,7 @@ fn list(page: &Page<Transaction>) -> String {
 
 /// Leaves out what healthy transactions hold for a moment. The oldest come first, so no unlisted partition is held for
 /// longer than the last one.
-fn held_long(mut page: Page<BlockedPartition>) -> Page<BlockedPartition> {
+fn held_long(mut page: ListPage<BlockedPartition>) -> ListPage<BlockedPartition> {
     let listed = page.items.len();
     page.items.retain(|part| part.held_ms >= LONG_HELD_MS);
     if page.items.len() < listed {
@@ -259,7 +259,7 @@ fn held_long(mut page: Page<BlockedPartition>) -> Page<BlockedPartition> {
     page
 }
 
-fn blocked(page: &Page<BlockedPartition>) -> String {
+fn blocked(page: &ListPage<BlockedPartition>) -> String {
     if page.total == 0 {
         return "no partition holds read_committed readers back\n".to_owned();
     }
@@ -288,7 +288,7 @@ fn blocked(page: &Page<BlockedPartition>) -> String {
 }
 
 /// Lists groups with offsets in an open transaction. Their consumers cannot fetch those offsets until it ends.
-fn waiting_groups(page: &Page<Transaction>) -> String {
+fn waiting_groups(page: &ListPage<TxnView>) -> String {
     let head = ["GROUP", "OPEN FOR", "TRANSACTIONAL ID", "PRODUCER", "TIME LEFT", "CLIENT"].map(str::to_owned);
     let mut rows = vec![head.to_vec()];
     for txn in &page.items {
@@ -312,7 +312,7 @@ fn waiting_groups(page: &Page<Transaction>) -> String {
     )
 }
 
-fn describe(txn: &Transaction, from_history: Vec<(&'static str, String)>) -> String {
+fn describe(txn: &TxnView, from_history: Vec<(&'static str, String)>) -> String {
     let parts: Vec<String> = txn.partitions.iter().map(partition_name).collect();
     let rows = [
         ("transactional id", escape(&txn.transactional_id)),
@@ -336,7 +336,7 @@ fn state_word(name: &str) -> String {
     KafkaTxnState::parse(name).map_or_else(|| name.to_owned(), |state| format!("{} ({name})", state.word()))
 }
 
-fn more<T>(page: &Page<T>) -> String {
+fn more<T>(page: &ListPage<T>) -> String {
     let shown = page.items.len();
     if page.total > shown { format!("and {} more\n", page.total.saturating_sub(shown)) } else { String::new() }
 }
@@ -349,26 +349,26 @@ fn producer(id: i64, epoch: i16) -> String {
     format!("{id}/{epoch}")
 }
 
-fn last_abort(txn: &Transaction) -> String {
+fn last_abort(txn: &TxnView) -> String {
     let Some(abort) = &txn.last_abort else { return "-".to_owned() };
     let cause = history::aborted_by(match abort.cause {
-        AbortCause::Client => Cause::Client,
-        AbortCause::Fenced => Cause::Fenced,
-        AbortCause::Timeout => Cause::Timeout,
-        AbortCause::Admin => Cause::Admin,
+        AbortCause::Client => RecordedAbortCause::Client,
+        AbortCause::Fenced => RecordedAbortCause::Fenced,
+        AbortCause::Timeout => RecordedAbortCause::Timeout,
+        AbortCause::Admin => RecordedAbortCause::Admin,
     });
     format!("{} ago: {cause} after {}", time(Some(abort.ago_ms)), time(Some(abort.open_ms)))
 }
 
 /// Formats the client that had the id before the last takeover.
-fn taken_from(txn: &Transaction) -> String {
+fn taken_from(txn: &TxnView) -> String {
     txn.taken_over.as_ref().map_or_else(
         || "-".to_owned(),
         |taken| format!("{} {}", taken.from_client_id.as_deref().map(escape).unwrap_or_default(), taken.from_address),
     )
 }
 
-fn client(client: Option<&Client>) -> String {
+fn client(client: Option<&TxnClientView>) -> String {
     client.map_or_else(
         || "-".to_owned(),
         |client| format!("{} {}", client.client_id.as_deref().map(escape).unwrap_or_default(), client.address),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand, value_parser};
 use serde_json::json;
 
-use oncelog_client::{ClientError, Cluster};
+use oncelog_client::{ClientError, ClusterClient};
 use oncelog_config::Secret;
 use oncelog_engine::access::{MAX_ITERATIONS, MIN_ITERATIONS, ScramMechanism};
 
@@ -78,7 +78,7 @@ impl User {
         }
     }
 
-    async fn list(&self, cluster: &mut Cluster) -> Result<String, String> {
+    async fn list(&self, cluster: &mut ClusterClient) -> Result<String, String> {
         let all = cluster.credentials().await.map_err(|failure| failure.to_string())?;
         if self.json {
             let rows =
@@ -96,7 +96,7 @@ impl User {
 
 impl NewPassword {
     /// A credential that is not replaced is deleted, or the old password would still work.
-    async fn store(&self, cluster: &mut Cluster, password: &Secret) -> Result<(), ClientError> {
+    async fn store(&self, cluster: &mut ClusterClient, password: &Secret) -> Result<(), ClientError> {
         let (kept, others): (Vec<ScramMechanism>, Vec<ScramMechanism>) =
             ScramMechanism::ALL.iter().partition(|hash| self.only.is_none_or(|only| only == **hash));
         for hash in kept {
@@ -109,7 +109,7 @@ impl NewPassword {
     }
 }
 
-async fn delete(cluster: &mut Cluster, name: &str) -> Result<(), String> {
+async fn delete(cluster: &mut ClusterClient, name: &str) -> Result<(), String> {
     let mut existed = false;
     for hash in ScramMechanism::ALL {
         existed |= cluster.delete_credential(name, *hash).await.map_err(|failure| failure.to_string())?;

@@ -17,14 +17,14 @@ use oncelog_engine::access::{ANY, Acl, Operation, PatternType, Permission, Resou
 
 use super::cluster::text;
 use super::codes::RESOURCE_NOT_FOUND;
-use super::{ClientError, Cluster, Recipient};
+use super::{ClientError, ClusterClient, RequestRecipient};
 
-impl Cluster {
+impl ClusterClient {
     /// The user, mechanism and iterations of every SCRAM credential, sorted.
     pub async fn credentials(&mut self) -> Result<Vec<(String, ScramMechanism, i32)>, ClientError> {
         const API: &str = "DescribeUserScramCredentials";
         let response = self
-            .call(&Recipient::AnyBroker, 0..=0, &DescribeUserScramCredentialsRequest::default().with_users(None))
+            .call(&RequestRecipient::AnyBroker, 0..=0, &DescribeUserScramCredentialsRequest::default().with_users(None))
             .await?;
         ClientError::check_code(API, response.error_code, response.error_message.as_ref())?;
         let mut all = Vec::new();
@@ -70,7 +70,7 @@ impl Cluster {
 
     async fn alter_credential(&mut self, request: AlterUserScramCredentialsRequest) -> Result<(), ClientError> {
         const API: &str = "AlterUserScramCredentials";
-        let response = self.call(&Recipient::AnyBroker, 0..=0, &request).await?;
+        let response = self.call(&RequestRecipient::AnyBroker, 0..=0, &request).await?;
         let result =
             response.results.first().ok_or_else(|| ClientError::protocol(API, "the response omits the user"))?;
         ClientError::check_code(API, result.error_code, result.error_message.as_ref())
@@ -93,7 +93,7 @@ impl Cluster {
             .with_host_filter(None)
             .with_operation(ANY)
             .with_permission_type(ANY);
-        let response = self.call(&Recipient::AnyBroker, 1..=3, &request).await?;
+        let response = self.call(&RequestRecipient::AnyBroker, 1..=3, &request).await?;
         ClientError::check_code(API, response.error_code, response.error_message.as_ref())?;
         let acls =
             response.resources.iter().flat_map(|resource| resource.acls.iter().map(|acl| described(resource, acl)));
@@ -112,7 +112,7 @@ impl Cluster {
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code());
         let response = self
-            .call(&Recipient::AnyBroker, 1..=3, &CreateAclsRequest::default().with_creations(vec![creation]))
+            .call(&RequestRecipient::AnyBroker, 1..=3, &CreateAclsRequest::default().with_creations(vec![creation]))
             .await?;
         let result =
             response.results.first().ok_or_else(|| ClientError::protocol(API, "the response omits the ACL"))?;
@@ -130,8 +130,9 @@ impl Cluster {
             .with_host_filter(Some(text(&acl.host)))
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code());
-        let response =
-            self.call(&Recipient::AnyBroker, 1..=3, &DeleteAclsRequest::default().with_filters(vec![filter])).await?;
+        let response = self
+            .call(&RequestRecipient::AnyBroker, 1..=3, &DeleteAclsRequest::default().with_filters(vec![filter]))
+            .await?;
         let result =
             response.filter_results.first().ok_or_else(|| ClientError::protocol(API, "the response omits the ACL"))?;
         ClientError::check_code(API, result.error_code, result.error_message.as_ref())?;

@@ -12,16 +12,16 @@ use kafka_protocol::messages::{
 
 use oncelog_engine::quota::QuotaChange;
 
-use super::cluster::{Recipient, text};
+use super::cluster::{RequestRecipient, text};
 use super::codes::{NOT_CONTROLLER, TOPIC_ALREADY_EXISTS};
-use super::{ClientError, Cluster, Configured, PartitionName};
+use super::{ClientError, ClusterClient, ConfigResource, PartitionName};
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 
 const TIMEOUT_MS: i32 = 10_000;
 
-impl Cluster {
+impl ClusterClient {
     /// Creates a topic. A partition count of -1 selects the broker's default.
     pub async fn create_topic(
         &mut self,
@@ -104,7 +104,7 @@ impl Cluster {
         let request = DeleteRecordsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
         let first = |response: &DeleteRecordsResponse| response.topics.first()?.partitions.first().cloned();
         let code = |response: &DeleteRecordsResponse| first(response).map_or(0, |result| result.error_code);
-        let response = self.call_with_retry(&Recipient::Leader(part.clone()), 0..=2, &request, code).await?;
+        let response = self.call_with_retry(&RequestRecipient::Leader(part.clone()), 0..=2, &request, code).await?;
         let result = first(&response)
             .ok_or_else(|| ClientError::protocol("DeleteRecords", "the response omits the partition"))?;
         Ok(result.low_watermark)
@@ -113,7 +113,7 @@ impl Cluster {
     /// Changes the settings of a topic or group atomically. `None` resets a setting to its default.
     pub async fn alter_settings(
         &mut self,
-        of: Configured,
+        of: ConfigResource,
         name: &str,
         settings: &[(&str, Option<&str>)],
     ) -> Result<(), ClientError> {
@@ -127,7 +127,7 @@ impl Cluster {
             .with_resource_name(text(name))
             .with_configs(settings.iter().map(setting).collect());
         let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-        let response = self.call(&Recipient::AnyBroker, 0..=1, &request).await?;
+        let response = self.call(&RequestRecipient::AnyBroker, 0..=1, &request).await?;
         let result =
             response.responses.first().ok_or_else(|| ClientError::protocol(API, "the response omits the resource"))?;
         ClientError::check_code(API, result.error_code, result.error_message.as_ref())
@@ -143,8 +143,9 @@ impl Cluster {
         };
         let entry = EntryData::default().with_entity(entity.iter().map(part).collect());
         let entries = vec![entry.with_ops(operations.iter().map(operation).collect())];
-        let response =
-            self.call(&Recipient::AnyBroker, 0..=1, &AlterClientQuotasRequest::default().with_entries(entries)).await?;
+        let response = self
+            .call(&RequestRecipient::AnyBroker, 0..=1, &AlterClientQuotasRequest::default().with_entries(entries))
+            .await?;
         let result =
             response.entries.first().ok_or_else(|| ClientError::protocol(API, "the response omits the quota"))?;
         ClientError::check_code(API, result.error_code, result.error_message.as_ref())
@@ -156,7 +157,7 @@ impl Cluster {
         let code = |response: &DeleteGroupsResponse| {
             response.results.first().map_or(NOT_CONTROLLER, |result| result.error_code)
         };
-        self.call_with_retry(&Recipient::Group(group.to_owned()), 0..=2, &request, code).await.map(drop)
+        self.call_with_retry(&RequestRecipient::Group(group.to_owned()), 0..=2, &request, code).await.map(drop)
     }
 
     /// Returns the controller's node id. Brokers that forward admin requests may report any node.

@@ -13,8 +13,8 @@ use oncelog_config::HostPort;
 use oncelog_engine::SortedMap;
 
 use super::codes::{LEADER_NOT_AVAILABLE, UNKNOWN_TOPIC_OR_PARTITION};
-use super::connection::{Boxed, Connection, Stream, named};
-use super::{ClientError, Security, dial};
+use super::connection::{Boxed, BrokerConnection, BrokerStream, named};
+use super::{ClientError, ClientSecurity, dial};
 
 pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 
@@ -34,7 +34,7 @@ impl PartitionName {
 
 /// The broker that a request must be sent to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Recipient {
+pub enum RequestRecipient {
     AnyBroker,
     Node(i32),
     Leader(PartitionName),
@@ -46,10 +46,10 @@ pub enum Recipient {
 
 /// The bootstrap addresses, and the security settings for all connections.
 #[derive(Clone, Default)]
-pub struct Bootstrap {
+pub struct BootstrapOptions {
     /// The addresses are tried in this order.
     pub addresses: Vec<HostPort>,
-    pub security: Security,
+    pub security: ClientSecurity,
 }
 
 /// A client's view of a cluster, with at most one connection to each broker.
@@ -57,24 +57,24 @@ pub struct Bootstrap {
 /// This file connects, routes and retries. After [`Self::connect`], the requests can be used in any order. They are
 /// grouped by job: `topics` and `groups` describe, `admin` creates and deletes, `access` manages users and ACLs,
 /// `membership` joins groups and commits offsets, and `reader` fetches.
-pub struct Cluster {
-    bootstrap: Bootstrap,
+pub struct ClusterClient {
+    bootstrap: BootstrapOptions,
     client_id: String,
     pub(super) request_timeout: Duration,
     nodes: SortedMap<i32, HostPort>,
-    node_ids: SortedMap<Recipient, i32>,
-    open: SortedMap<i32, Connection>,
+    node_ids: SortedMap<RequestRecipient, i32>,
+    open: SortedMap<i32, BrokerConnection>,
     is_pinned: bool,
 }
 
 /// The node id that stands for the bootstrap connection.
 const BOOTSTRAP_NODE: i32 = -1;
 
-impl Cluster {
+impl ClusterClient {
     /// Connects to the first bootstrap address that responds. `request_timeout` limits the wait for each response, and
     /// also how long retriable errors are retried.
     pub async fn connect(
-        bootstrap: &Bootstrap,
+        bootstrap: &BootstrapOptions,
         client_id: &str,
         request_timeout: Duration,
     ) -> Result<Self, ClientError> {
@@ -85,16 +85,18 @@ impl Cluster {
 
     /// Creates a client that sends every request over `stream` to a single broker, and opens no connections.
     pub async fn over(
-        stream: impl Stream + 'static,
+        stream: impl BrokerStream + 'static,
         client_id: &str,
         request_timeout: Duration,
     ) -> Result<Self, ClientError> {
-        let open =
-            SortedMap::from([(BOOTSTRAP_NODE, Connection::open(Box::new(stream), client_id, request_timeout).await?)]);
-        Ok(Self { open, is_pinned: true, ..Self::new(Bootstrap::default(), client_id, request_timeout) })
+        let open = SortedMap::from([(
+            BOOTSTRAP_NODE,
+            BrokerConnection::open(Box::new(stream), client_id, request_timeout).await?,
+        )]);
+        Ok(Self { open, is_pinned: true, ..Self::new(BootstrapOptions::default(), client_id, request_timeout) })
     }
 
-    fn new(bootstrap: Bootstrap, client_id: &str, request_timeout: Duration) -> Self {
+    fn new(bootstrap: BootstrapOptions, client_id: &str, request_timeout: Duration) -> Self {
         let (nodes, node_ids, open) = Default::default();
         Self { bootstrap, client_id: client_id.to_owned(), request_timeout, nodes, node_ids, open, is_pinned: false }
     }
@@ -102,7 +104,7 @@ impl Cluster {
     /// Sends one request. The caller must check the error codes in the response.
     pub async fn call<R: Request>(
         &mut self,
-        recipient: &Recipient,
+        recipient: &RequestRecipient,
         versions: RangeInclusive<i16>,
         request: &R,
     ) -> Result<R::Response, ClientError> {
@@ -113,7 +115,7 @@ impl Cluster {
     /// Sends a request until `code` returns 0 for the response. Only retriable codes are retried, up to the timeout.
     pub(crate) async fn call_with_retry<R: Request>(
         &mut self,
-        recipient: &Recipient,
+        recipient: &RequestRecipient,
         versions: RangeInclusive<i16>,
         request: &R,
         code: impl Fn(&R::Response) -> i16,
@@ -149,7 +151,7 @@ impl Cluster {
         result
     }
 
-    /// See [`Connection::mute`].
+    /// See [`BrokerConnection::mute`].
     pub(super) fn mute(&mut self, node: i32, throttle_time_ms: i32) {
         if let Some(connection) = self.open.get_mut(&node) {
             connection.mute(throttle_time_ms);
@@ -157,7 +159,7 @@ impl Cluster {
     }
 
     /// Returns whether the recipient supports any version of this request.
-    pub(super) async fn serves<R: Request>(&mut self, recipient: &Recipient) -> Result<bool, ClientError> {
+    pub(super) async fn serves<R: Request>(&mut self, recipient: &RequestRecipient) -> Result<bool, ClientError> {
         let node = self.find(recipient).await?;
         Ok(self.connection(node).await?.serves::<R>())
     }
@@ -194,7 +196,7 @@ impl Cluster {
             let led =
                 topic.partitions.iter().filter(|partition| partition.error_code == 0 && partition.leader_id.0 >= 0);
             let led = led.map(|partition| {
-                (Recipient::Leader(PartitionName::new(name, partition.partition_index)), partition.leader_id.0)
+                (RequestRecipient::Leader(PartitionName::new(name, partition.partition_index)), partition.leader_id.0)
             });
             self.node_ids.extend(led);
         }
@@ -207,7 +209,7 @@ impl Cluster {
     }
 
     /// Returns the recipient's node id, and looks it up if it is not cached.
-    pub(super) fn find<'a>(&'a mut self, recipient: &'a Recipient) -> Boxed<'a, i32> {
+    pub(super) fn find<'a>(&'a mut self, recipient: &'a RequestRecipient) -> Boxed<'a, i32> {
         Box::pin(async move {
             if self.is_pinned {
                 return Ok(BOOTSTRAP_NODE);
@@ -216,11 +218,11 @@ impl Cluster {
                 return Ok(*node);
             }
             let node = match recipient {
-                Recipient::AnyBroker => return Ok(BOOTSTRAP_NODE),
-                Recipient::Node(node) => return Ok(*node),
-                Recipient::Leader(part) => self.find_leader(part).await?,
-                Recipient::Group(id) => self.find_coordinator(id, 0).await?,
-                Recipient::Transactions(id) => self.find_coordinator(id, 1).await?,
+                RequestRecipient::AnyBroker => return Ok(BOOTSTRAP_NODE),
+                RequestRecipient::Node(node) => return Ok(*node),
+                RequestRecipient::Leader(part) => self.find_leader(part).await?,
+                RequestRecipient::Group(id) => self.find_coordinator(id, 0).await?,
+                RequestRecipient::Transactions(id) => self.find_coordinator(id, 1).await?,
             };
             self.node_ids.insert(recipient.clone(), node);
             Ok(node)
@@ -228,7 +230,7 @@ impl Cluster {
     }
 
     /// Removes the recipient's node id from the cache.
-    pub(super) fn forget(&mut self, recipient: &Recipient) {
+    pub(super) fn forget(&mut self, recipient: &RequestRecipient) {
         self.node_ids.remove(recipient);
     }
 
@@ -260,7 +262,7 @@ impl Cluster {
         Ok(response.node_id.0)
     }
 
-    async fn connection(&mut self, node: i32) -> Result<&mut Connection, ClientError> {
+    async fn connection(&mut self, node: i32) -> Result<&mut BrokerConnection, ClientError> {
         if !self.open.contains_key(&node) {
             let connection = self.dial(node).await?;
             self.open.insert(node, connection);
@@ -268,7 +270,7 @@ impl Cluster {
         self.open.get_mut(&node).ok_or_else(|| ClientError::Unreachable("no connection".to_owned()))
     }
 
-    fn dial(&self, node: i32) -> Boxed<'_, Connection> {
+    fn dial(&self, node: i32) -> Boxed<'_, BrokerConnection> {
         Box::pin(async move {
             let known = self.nodes.get(&node).filter(|_| !self.is_pinned).map(std::slice::from_ref);
             let mut last = ClientError::Unreachable(format!("the metadata has no address for node {node}"));
@@ -285,17 +287,17 @@ impl Cluster {
     }
 
     /// A broker that has lost its database takes connections, but answers no Metadata request.
-    async fn dial_serving(&self, at: &HostPort) -> Result<Connection, ClientError> {
+    async fn dial_serving(&self, at: &HostPort) -> Result<BrokerConnection, ClientError> {
         let mut connection = self.dial_at(at).await?;
         connection.call(1..=9, &MetadataRequest::default().with_topics(Some(Vec::new()))).await?;
         Ok(connection)
     }
 
-    async fn dial_at(&self, at: &HostPort) -> Result<Connection, ClientError> {
+    async fn dial_at(&self, at: &HostPort) -> Result<BrokerConnection, ClientError> {
         let (_, socket) = dial::connect_to(at, CONNECT_TIMEOUT.min(self.request_timeout)).await?;
         let security = &self.bootstrap.security;
         let stream = security.encrypt(&at.host, socket, self.request_timeout).await?;
-        let mut connection = Connection::open(stream, &self.client_id, self.request_timeout).await?;
+        let mut connection = BrokerConnection::open(stream, &self.client_id, self.request_timeout).await?;
         if let Some(login) = &security.login {
             connection.log_in(login.clone()).await?;
         }

@@ -16,7 +16,7 @@ use oncelog_auth::advice;
 use oncelog_engine::SortedMap;
 use oncelog_wire::Api;
 
-use super::{ClientError, Login};
+use super::{ClientError, SaslLogin};
 
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
 
@@ -24,9 +24,9 @@ const MAX_RESPONSE_BYTES: usize = 32 << 20;
 pub(super) type Boxed<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
 
 /// A byte stream to a broker, with or without TLS.
-pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
+pub trait BrokerStream: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
 
-impl<S: AsyncRead + AsyncWrite + Unpin + Send + Sync> Stream for S {}
+impl<S: AsyncRead + AsyncWrite + Unpin + Send + Sync> BrokerStream for S {}
 
 /// The authentication state of a connection.
 enum AuthState {
@@ -34,12 +34,12 @@ enum AuthState {
     Untried,
     Accepted,
     /// It must authenticate again from this time on (KIP-368).
-    Until(Instant, Login),
+    Until(Instant, SaslLogin),
 }
 
 /// A connection to a broker whose API versions are known.
-pub struct Connection {
-    stream: Box<dyn Stream>,
+pub struct BrokerConnection {
+    stream: Box<dyn BrokerStream>,
     client_id: StrBytes,
     next_id: i32,
     request_timeout: Duration,
@@ -50,10 +50,10 @@ pub struct Connection {
     muted_until: Option<Instant>,
 }
 
-impl Connection {
+impl BrokerConnection {
     /// Requests the broker's API versions. `request_timeout` limits the wait for each response.
     pub async fn open(
-        stream: Box<dyn Stream>,
+        stream: Box<dyn BrokerStream>,
         client_id: &str,
         request_timeout: Duration,
     ) -> Result<Self, ClientError> {
@@ -72,7 +72,7 @@ impl Connection {
     }
 
     /// Authenticates with SASL. Later calls re-authenticate before the session expires.
-    pub async fn log_in(&mut self, login: Login) -> Result<(), ClientError> {
+    pub async fn log_in(&mut self, login: SaslLogin) -> Result<(), ClientError> {
         // The broker refuses to renew a short session in its first half, which it counts from its response.
         let renewal = login.authenticate(self).await?.and_then(|lifetime| Instant::now().checked_add(lifetime / 5 * 3));
         self.auth = renewal.map_or(AuthState::Accepted, |at| AuthState::Until(at, login));
@@ -256,7 +256,7 @@ fn framed(
     Ok(frame)
 }
 
-async fn read_frame(stream: &mut impl Stream) -> io::Result<Bytes> {
+async fn read_frame(stream: &mut impl BrokerStream) -> io::Result<Bytes> {
     let mut length = [0; 4];
     stream.read_exact(&mut length).await?;
     let invalid = |why: &str| Err(io::Error::new(io::ErrorKind::InvalidData, why));

@@ -13,9 +13,9 @@ use oncelog_engine::quota::QuotaChange;
 use oncelog_engine::txn::ConsumerOffset;
 use oncelog_engine::{Producer, SortedMap, TopicId};
 
-use super::cluster::{Recipient, is_retriable, text};
+use super::cluster::{RequestRecipient, is_retriable, text};
 use super::codes::{OFFSET_OUT_OF_RANGE, TRANSACTIONAL_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION};
-use super::{ClientError, Cluster, Configured, PartitionName, Topic, topics};
+use super::{ClientError, ClusterClient, ConfigResource, PartitionName, TopicMetadata, topics};
 
 /// The limit for one response. A larger first batch comes whole.
 const FETCH_BYTES: i32 = 8 << 20;
@@ -35,7 +35,7 @@ pub struct TransactionDetails {
 
 /// All topics, as one broker knows them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Listing {
+pub struct TopicListing {
     pub cluster_id: Option<String>,
     /// The node ids of all brokers.
     pub brokers: Vec<i32>,
@@ -44,15 +44,15 @@ pub struct Listing {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedTopic {
-    pub topic: Topic,
+    pub topic: TopicMetadata,
     /// A broker that is too old to have ids gives none.
     pub id: Option<TopicId>,
     /// With an error, partitions may be missing.
     pub error_code: i16,
 }
 
-impl Cluster {
-    pub async fn listing(&mut self, broker: &Recipient) -> Result<Listing, ClientError> {
+impl ClusterClient {
+    pub async fn listing(&mut self, broker: &RequestRecipient) -> Result<TopicListing, ClientError> {
         let node = self.find(broker).await?;
         let response = self.metadata_from(node, 4..=12, None).await?;
         let listed = |metadata: &MetadataResponseTopic| ListedTopic {
@@ -60,7 +60,7 @@ impl Cluster {
             id: (!metadata.topic_id.is_nil()).then(|| TopicId(metadata.topic_id.into_bytes())),
             error_code: metadata.error_code,
         };
-        Ok(Listing {
+        Ok(TopicListing {
             cluster_id: response.cluster_id.as_deref().map(str::to_owned),
             brokers: self.nodes(),
             topics: response.topics.iter().map(listed).collect(),
@@ -95,7 +95,7 @@ impl Cluster {
             .with_min_bytes(1)
             .with_max_bytes(FETCH_BYTES)
             .with_topics(vec![FetchTopic::default().with_topic(text(&part.topic).into()).with_partitions(partitions)]);
-        let leader = self.find(&Recipient::Leader(part.clone())).await?;
+        let leader = self.find(&RequestRecipient::Leader(part.clone())).await?;
         let response = self.call_node(leader, 4..=super::reader::LAST_VERSION, &request).await?;
         ClientError::check_code("Fetch", response.error_code, None)?;
         self.mute(leader, response.throttle_time_ms);
@@ -111,7 +111,7 @@ impl Cluster {
     /// Returns a group's committed offsets with their leader epochs and metadata, without those of open transactions.
     pub async fn positions(&mut self, group: &str) -> Result<SortedMap<PartitionName, ConsumerOffset>, ClientError> {
         let request = OffsetFetchRequest::default().with_group_id(text(group).into()).with_topics(None);
-        let recipient = Recipient::Group(group.to_owned());
+        let recipient = RequestRecipient::Group(group.to_owned());
         let response = self.call_with_retry(&recipient, 2..=7, &request, |response| response.error_code).await?;
         let mut positions = SortedMap::new();
         for (topic, one) in response.topics.iter().flat_map(|it| it.partitions.iter().map(move |one| (it, one))) {
@@ -127,8 +127,8 @@ impl Cluster {
 
     /// Returns the groups that have configs, or `None` if the broker is too old or the user may not list them.
     pub async fn configured_groups(&mut self) -> Result<Option<Vec<String>>, ClientError> {
-        let request = ListConfigResourcesRequest::default().with_resource_types(vec![Configured::Group as i8]);
-        match self.call(&Recipient::AnyBroker, 1..=1, &request).await {
+        let request = ListConfigResourcesRequest::default().with_resource_types(vec![ConfigResource::Group as i8]);
+        match self.call(&RequestRecipient::AnyBroker, 1..=1, &request).await {
             Ok(response) if response.error_code == 0 => {
                 Ok(Some(response.config_resources.iter().map(|it| it.resource_name.to_string()).collect()))
             }
@@ -144,7 +144,7 @@ impl Cluster {
     pub async fn transactions(&mut self) -> Result<Option<Vec<TransactionDetails>>, ClientError> {
         self.metadata(None).await?;
         let mut all = Vec::new();
-        for coordinator in self.nodes().into_iter().map(Recipient::Node) {
+        for coordinator in self.nodes().into_iter().map(RequestRecipient::Node) {
             if !self.serves::<ListTransactionsRequest>(&coordinator).await? {
                 return Ok(None);
             }
@@ -167,10 +167,10 @@ impl Cluster {
 
     /// Returns each quota as the change that would set it. A broker that is too old to list them gives `None`.
     pub async fn quotas(&mut self) -> Result<Option<Vec<QuotaChange>>, ClientError> {
-        if !self.serves::<DescribeClientQuotasRequest>(&Recipient::AnyBroker).await? {
+        if !self.serves::<DescribeClientQuotasRequest>(&RequestRecipient::AnyBroker).await? {
             return Ok(None);
         }
-        let response = self.call(&Recipient::AnyBroker, 0..=1, &DescribeClientQuotasRequest::default()).await?;
+        let response = self.call(&RequestRecipient::AnyBroker, 0..=1, &DescribeClientQuotasRequest::default()).await?;
         ClientError::check_code("DescribeClientQuotas", response.error_code, None)?;
         let omitted = || ClientError::protocol("DescribeClientQuotas", "the response has no list of quotas");
         let mut all = Vec::new();

@@ -10,10 +10,10 @@ use oncelog_engine::coordinator::diagnosis::GroupStatus;
 use oncelog_engine::group::GroupType;
 
 use super::StreamsDetails;
-use super::cluster::{Recipient, text};
+use super::cluster::{RequestRecipient, text};
 use super::codes::{GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION};
 use super::membership::assigned;
-use super::{ClientError, Cluster, PartitionName};
+use super::{ClientError, ClusterClient, PartitionName};
 
 /// One entry of a ListGroups response.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,15 +48,16 @@ pub struct MemberDetails {
     pub assigned: Vec<PartitionName>,
 }
 
-impl Cluster {
+impl ClusterClient {
     /// Returns the groups of all brokers, sorted by name.
     pub async fn groups(&mut self) -> Result<Vec<GroupOverview>, ClientError> {
         self.metadata(None).await?;
         let mut groups = Vec::new();
         for node in self.nodes() {
             let request = ListGroupsRequest::default();
-            let response =
-                self.call_with_retry(&Recipient::Node(node), 0..=5, &request, |response| response.error_code).await?;
+            let response = self
+                .call_with_retry(&RequestRecipient::Node(node), 0..=5, &request, |response| response.error_code)
+                .await?;
             groups.extend(response.groups.iter().map(|group| GroupOverview {
                 name: group.group_id.to_string(),
                 state: group.group_state.to_string(),
@@ -77,7 +78,7 @@ impl Cluster {
     pub async fn group(&mut self, name: &str) -> Result<GroupDetails, ClientError> {
         let request = DescribeGroupsRequest::default().with_groups(vec![text(name).into()]);
         let code = |response: &DescribeGroupsResponse| response.groups.first().map_or(-1, |group| group.error_code);
-        let response = self.call_with_retry(&Recipient::Group(name.to_owned()), 0..=5, &request, code).await?;
+        let response = self.call_with_retry(&RequestRecipient::Group(name.to_owned()), 0..=5, &request, code).await?;
         let Some(group) = response.groups.first().filter(|group| group.group_state.as_str() != "Dead") else {
             return match self.describe_consumer_group(name).await {
                 Err(not_found) if not_found.code() == Some(GROUP_ID_NOT_FOUND) => {
@@ -112,7 +113,7 @@ impl Cluster {
     /// Describes a group of the KIP-848 protocol, which needs a different request.
     async fn describe_consumer_group(&mut self, name: &str) -> Result<GroupDetails, ClientError> {
         const API: &str = "DescribeGroups";
-        let recipient = Recipient::Group(name.to_owned());
+        let recipient = RequestRecipient::Group(name.to_owned());
         let not_found = ClientError::Refused { what: API, code: GROUP_ID_NOT_FOUND };
         if !self.serves::<ConsumerGroupDescribeRequest>(&recipient).await? {
             return Err(not_found);
@@ -146,7 +147,7 @@ impl Cluster {
             .with_group_id(text(group).into())
             .with_topics(Some(Vec::new()))
             .with_unknown_tagged_field(GroupStatus::TAG, bytes::Bytes::new());
-        let response = self.call(&Recipient::Group(group.to_owned()), 2..=7, &request).await?;
+        let response = self.call(&RequestRecipient::Group(group.to_owned()), 2..=7, &request).await?;
         let field = |tag| response.unknown_tagged_fields.get(&tag).map(|bytes| &**bytes);
         let decode = |bytes| GroupStatus::decode(bytes, field(GroupStatus::DETAILS_TAG), field(GroupStatus::LAG_TAG));
         Ok(field(GroupStatus::TAG).and_then(decode))
@@ -155,7 +156,7 @@ impl Cluster {
     /// Returns all committed offsets of a group, without those pending in open transactions.
     pub async fn all_committed(&mut self, group: &str) -> Result<SortedMap<PartitionName, i64>, ClientError> {
         let request = OffsetFetchRequest::default().with_group_id(text(group).into()).with_topics(None);
-        let recipient = Recipient::Group(group.to_owned());
+        let recipient = RequestRecipient::Group(group.to_owned());
         let response = self.call_with_retry(&recipient, 2..=7, &request, |response| response.error_code).await?;
         let mut offsets = SortedMap::new();
         for topic in &response.topics {

@@ -27,25 +27,25 @@ mod share_groups;
 mod streams_groups;
 mod topics;
 
-pub use cluster::{Bootstrap, Cluster, PartitionName, Recipient};
-pub use copying::{ListedTopic, Listing, TransactionDetails};
+pub use cluster::{BootstrapOptions, ClusterClient, PartitionName, RequestRecipient};
+pub use copying::{ListedTopic, TopicListing, TransactionDetails};
 pub use error::ClientError;
 pub use groups::{GroupDetails, GroupOverview, MemberDetails};
-pub use membership::{Membership, SESSION_TIMEOUT, must_rejoin};
+pub use membership::{GroupMembership, SESSION_TIMEOUT, must_rejoin};
 pub use partitioner::partition_for;
-pub use producer::Producer;
+pub use producer::KafkaProducer;
 pub use reader::{Isolation, OffsetSpec, PartitionRead, ReadSessions, decompress};
 pub use retrying::retrying;
-pub use security::{Login, Security};
+pub use security::{ClientSecurity, SaslLogin};
 pub use share_groups::ShareStart;
 pub use streams_groups::{HeldTask, StreamsDetails};
-pub use topics::{Partition, Setting, SettingOrigin, Topic};
+pub use topics::{PartitionMetadata, SettingOrigin, TopicMetadata, TopicSetting};
 
-pub use oncelog_engine::batch::build::Record;
+pub use oncelog_engine::batch::build::RecordToWrite;
 
 /// What has settings. The number is its resource type in DescribeConfigs and IncrementalAlterConfigs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Configured {
+pub enum ConfigResource {
     Topic = 2,
     Group = 32,
 }

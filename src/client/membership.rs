@@ -19,9 +19,9 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 use oncelog_engine::SortedMap;
 
-use super::cluster::{Recipient, text};
+use super::cluster::{RequestRecipient, text};
 use super::codes::{ILLEGAL_GENERATION, MEMBER_ID_REQUIRED, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID};
-use super::{ClientError, Cluster, PartitionName};
+use super::{ClientError, ClusterClient, PartitionName};
 
 /// The only supported assignor.
 const PROTOCOL: &str = "roundrobin";
@@ -33,14 +33,14 @@ pub const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A consumer's membership in one generation of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Membership {
+pub struct GroupMembership {
     group: String,
     generation: i32,
     id: StrBytes,
     pub assigned: Vec<PartitionName>,
 }
 
-impl Membership {
+impl GroupMembership {
     pub(crate) fn generation_and_id(&self) -> (i32, &str) {
         (self.generation, self.id.as_str())
     }
@@ -51,15 +51,15 @@ pub fn must_rejoin(failure: &ClientError) -> bool {
     matches!(failure.code(), Some(ILLEGAL_GENERATION | UNKNOWN_MEMBER_ID | REBALANCE_IN_PROGRESS))
 }
 
-impl Cluster {
+impl ClusterClient {
     /// Joins a group and subscribes to the topics of `parts`. `earlier` is the previous membership, if any.
     pub async fn join(
         &mut self,
         group: &str,
         parts: &[PartitionName],
-        earlier: Option<&Membership>,
-    ) -> Result<Membership, ClientError> {
-        let recipient = Recipient::Group(group.to_owned());
+        earlier: Option<&GroupMembership>,
+    ) -> Result<GroupMembership, ClientError> {
+        let recipient = RequestRecipient::Group(group.to_owned());
         let mut id = earlier.map(|member| member.id.clone()).unwrap_or_default();
         let mut last_error = ClientError::protocol("JoinGroup", "the group keeps rebalancing");
         for _ in 0..MAX_JOIN_ATTEMPTS {
@@ -76,7 +76,7 @@ impl Cluster {
             }
             match self.sync(group, &response, parts).await {
                 Ok(assigned) => {
-                    return Ok(Membership {
+                    return Ok(GroupMembership {
                         group: group.to_owned(),
                         generation: response.generation_id,
                         id,
@@ -102,7 +102,7 @@ impl Cluster {
             .with_generation_id(joined.generation_id)
             .with_member_id(joined.member_id.clone())
             .with_assignments(if leads { self.assign_round_robin(joined, parts).await? } else { Vec::new() });
-        let recipient = Recipient::Group(group.to_owned());
+        let recipient = RequestRecipient::Group(group.to_owned());
         assigned(self.call_with_retry(&recipient, 0..=3, &request, |response| response.error_code).await?.assignment)
     }
 
@@ -144,22 +144,26 @@ impl Cluster {
         assignments.collect()
     }
 
-    pub async fn heartbeat(&mut self, member: &Membership) -> Result<(), ClientError> {
+    pub async fn heartbeat(&mut self, member: &GroupMembership) -> Result<(), ClientError> {
         let request = HeartbeatRequest::default()
             .with_group_id(text(&member.group).into())
             .with_generation_id(member.generation)
             .with_member_id(member.id.clone());
-        self.call_with_retry(&Recipient::Group(member.group.clone()), 0..=3, &request, |response| response.error_code)
-            .await
-            .map(drop)
+        self.call_with_retry(&RequestRecipient::Group(member.group.clone()), 0..=3, &request, |response| {
+            response.error_code
+        })
+        .await
+        .map(drop)
     }
 
-    pub async fn leave(&mut self, member: &Membership) -> Result<(), ClientError> {
+    pub async fn leave(&mut self, member: &GroupMembership) -> Result<(), ClientError> {
         let request =
             LeaveGroupRequest::default().with_group_id(text(&member.group).into()).with_member_id(member.id.clone());
-        self.call_with_retry(&Recipient::Group(member.group.clone()), 0..=2, &request, |response| response.error_code)
-            .await
-            .map(drop)
+        self.call_with_retry(&RequestRecipient::Group(member.group.clone()), 0..=2, &request, |response| {
+            response.error_code
+        })
+        .await
+        .map(drop)
     }
 
     /// Removes a static member from its group. Fails with UNKNOWN_MEMBER_ID if none has this instance id.
@@ -170,18 +174,19 @@ impl Cluster {
         let request = LeaveGroupRequest::default().with_group_id(text(group).into()).with_members(vec![member]);
         let code =
             |response: &LeaveGroupResponse| response.members.first().map_or(response.error_code, |it| it.error_code);
-        self.call_with_retry(&Recipient::Group(group.to_owned()), 3..=5, &request, code).await.map(drop)
+        self.call_with_retry(&RequestRecipient::Group(group.to_owned()), 3..=5, &request, code).await.map(drop)
     }
 
     /// Commits offsets for a group without members. If the group has members, [`must_rejoin`] is true for the error.
     pub async fn reset(&mut self, group: &str, offsets: &SortedMap<PartitionName, i64>) -> Result<(), ClientError> {
-        let non_member = Membership { group: group.to_owned(), generation: -1, id: text(""), assigned: Vec::new() };
+        let non_member =
+            GroupMembership { group: group.to_owned(), generation: -1, id: text(""), assigned: Vec::new() };
         self.commit(&non_member, offsets).await
     }
 
     pub async fn commit(
         &mut self,
-        member: &Membership,
+        member: &GroupMembership,
         offsets: &SortedMap<PartitionName, i64>,
     ) -> Result<(), ClientError> {
         let mut topics: SortedMap<&str, Vec<OffsetCommitRequestPartition>> = SortedMap::new();
@@ -203,7 +208,7 @@ impl Cluster {
                 response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
             codes.into_iter().find(|code| *code != 0).unwrap_or(0)
         };
-        self.call_with_retry(&Recipient::Group(member.group.clone()), 2..=7, &request, code).await.map(drop)
+        self.call_with_retry(&RequestRecipient::Group(member.group.clone()), 2..=7, &request, code).await.map(drop)
     }
 
     /// Returns the group's committed offset, if any. Waits while a transaction has an offset pending (KIP-447).
@@ -221,7 +226,7 @@ impl Cluster {
             0 => answer(response).map_or(-1, |partition| partition.error_code),
             code => code,
         };
-        let recipient = Recipient::Group(group.to_owned());
+        let recipient = RequestRecipient::Group(group.to_owned());
         let response = self.call_with_retry(&recipient, 7..=7, &request, code).await?;
         Ok(answer(&response).map(|partition| partition.committed_offset).filter(|offset| *offset >= 0))
     }

@@ -15,18 +15,18 @@ use kafka_protocol::messages::{
 };
 
 use oncelog_clock::Clock;
-use oncelog_engine::batch::build::{Batch, Record};
+use oncelog_engine::batch::build::{BatchToWrite, RecordToWrite};
 use oncelog_engine::{SortedMap, SortedSet};
 
-use super::cluster::{Recipient, text};
-use super::{ClientError, Cluster, Membership, PartitionName};
+use super::cluster::{RequestRecipient, text};
+use super::{ClientError, ClusterClient, GroupMembership, PartitionName};
 
 /// The code used when a response omits the requested partition.
 const UNKNOWN_SERVER_ERROR: i16 = -1;
 const PRODUCE_VERSIONS: RangeInclusive<i16> = 3..=9;
 
-pub struct Producer {
-    cluster: Cluster,
+pub struct KafkaProducer {
+    cluster: ClusterClient,
     clock: Clock,
     id: Option<String>,
     /// The producer id and epoch. Both are -1 for a plain producer.
@@ -40,9 +40,9 @@ pub struct Producer {
     timeout_ms: i32,
 }
 
-impl Producer {
+impl KafkaProducer {
     /// Creates a producer without idempotence: a batch that is sent twice may be stored twice.
-    pub fn plain(cluster: Cluster) -> Self {
+    pub fn plain(cluster: ClusterClient) -> Self {
         Self {
             cluster,
             clock: Clock::system(),
@@ -55,14 +55,14 @@ impl Producer {
         }
     }
 
-    pub async fn idempotent(cluster: Cluster) -> Result<Self, ClientError> {
+    pub async fn idempotent(cluster: ClusterClient) -> Result<Self, ClientError> {
         let mut producer = Self::plain(cluster);
         producer.init(0).await?;
         Ok(producer)
     }
 
     /// Creates a transactional producer. This fences the id's previous producer and aborts its open transaction.
-    pub async fn transactional(cluster: Cluster, id: &str, timeout_ms: i32) -> Result<Self, ClientError> {
+    pub async fn transactional(cluster: ClusterClient, id: &str, timeout_ms: i32) -> Result<Self, ClientError> {
         let mut producer = Self { id: Some(id.to_owned()), timeout_ms, ..Self::plain(cluster) };
         producer.init(timeout_ms).await?;
         Ok(producer)
@@ -72,7 +72,7 @@ impl Producer {
         let request = InitProducerIdRequest::default()
             .with_transactional_id(self.id.as_deref().map(|id| text(id).into()))
             .with_transaction_timeout_ms(timeout_ms);
-        let recipient = self.id.clone().map_or(Recipient::AnyBroker, Recipient::Transactions);
+        let recipient = self.id.clone().map_or(RequestRecipient::AnyBroker, RequestRecipient::Transactions);
         let response =
             self.cluster.call_with_retry(&recipient, 0..=4, &request, |response| response.error_code).await?;
         self.identity = oncelog_engine::Producer { id: response.producer_id.0, epoch: response.producer_epoch };
@@ -81,7 +81,11 @@ impl Producer {
 
     /// Sends one batch and returns its base offset. A transactional producer first adds the partition to its
     /// transaction.
-    pub async fn send(&mut self, part: &PartitionName, values: Vec<impl Into<Record>>) -> Result<i64, ClientError> {
+    pub async fn send(
+        &mut self,
+        part: &PartitionName,
+        values: Vec<impl Into<RecordToWrite>>,
+    ) -> Result<i64, ClientError> {
         self.add_once(part).await?;
         self.send_unannounced(part, values).await
     }
@@ -91,7 +95,7 @@ impl Producer {
     pub async fn send_each(
         &mut self,
         topic: &str,
-        batches: &[(i32, &[Record])],
+        batches: &[(i32, &[RecordToWrite])],
     ) -> Result<Vec<Result<(), ClientError>>, ClientError> {
         let answered = self.deliver_each(topic, batches).await;
         let mut results = Vec::new();
@@ -101,7 +105,7 @@ impl Producer {
             let result = ClientError::check_code("Produce", code.unwrap_or(UNKNOWN_SERVER_ERROR), None);
             match result {
                 Ok(()) => self.skip(&part, i32::try_from(records.len()).unwrap_or(0)),
-                Err(_) => self.cluster.forget(&Recipient::Leader(part)),
+                Err(_) => self.cluster.forget(&RequestRecipient::Leader(part)),
             }
             results.push(result);
         }
@@ -112,14 +116,14 @@ impl Producer {
     async fn deliver_each(
         &mut self,
         topic: &str,
-        batches: &[(i32, &[Record])],
+        batches: &[(i32, &[RecordToWrite])],
     ) -> Result<SortedMap<i32, i16>, ClientError> {
         let mut by_leader: SortedMap<i32, Vec<PartitionProduceData>> = SortedMap::new();
         for (index, records) in batches {
             let part = PartitionName::new(topic, *index);
             self.add_once(&part).await?;
             let data = self.encode(&part, records)?;
-            by_leader.entry(self.cluster.find(&Recipient::Leader(part)).await?).or_default().push(data);
+            by_leader.entry(self.cluster.find(&RequestRecipient::Leader(part)).await?).or_default().push(data);
         }
         let mut codes = SortedMap::new();
         for (leader, data) in by_leader {
@@ -136,9 +140,9 @@ impl Producer {
     pub async fn send_unannounced(
         &mut self,
         part: &PartitionName,
-        values: Vec<impl Into<Record>>,
+        values: Vec<impl Into<RecordToWrite>>,
     ) -> Result<i64, ClientError> {
-        let records: Vec<Record> = values.into_iter().map(Into::into).collect();
+        let records: Vec<RecordToWrite> = values.into_iter().map(Into::into).collect();
         let offset = self.deliver(part, self.encode(part, &records)?).await?;
         self.skip(part, i32::try_from(records.len()).unwrap_or(0));
         Ok(offset)
@@ -146,13 +150,13 @@ impl Producer {
 
     /// Sends the same batch twice, like a producer that lost the first response. Returns both base offsets.
     pub async fn send_twice(&mut self, part: &PartitionName, values: Vec<String>) -> Result<(i64, i64), ClientError> {
-        let records: Vec<Record> = values.into_iter().map(Into::into).collect();
+        let records: Vec<RecordToWrite> = values.into_iter().map(Into::into).collect();
         let again = self.encode(part, &records)?;
         let first = self.send(part, records).await?;
         Ok((first, self.deliver(part, again).await?))
     }
 
-    pub fn cluster(&mut self) -> &mut Cluster {
+    pub fn cluster(&mut self) -> &mut ClusterClient {
         &mut self.cluster
     }
 
@@ -168,11 +172,12 @@ impl Producer {
     }
 
     /// Makes the partition's next batch.
-    fn encode(&self, part: &PartitionName, records: &[Record]) -> Result<PartitionProduceData, ClientError> {
+    fn encode(&self, part: &PartitionName, records: &[RecordToWrite]) -> Result<PartitionProduceData, ClientError> {
         let oncelog_engine::Producer { id, epoch } = self.identity;
         let sequence = if id < 0 { -1 } else { self.sequences.get(part).copied().unwrap_or(0) };
         let wall_ms = self.clock.now().wall_ms;
-        let batch = Batch { producer: (id, epoch, sequence), transactional: self.id.is_some(), wall_ms, records };
+        let batch =
+            BatchToWrite { producer: (id, epoch, sequence), transactional: self.id.is_some(), wall_ms, records };
         let bytes = batch.encode().ok_or_else(|| ClientError::protocol("Produce", "the batch is too large"))?;
         Ok(PartitionProduceData::default().with_index(part.index).with_records(Some(bytes)))
     }
@@ -192,7 +197,7 @@ impl Producer {
             response.responses.first()?.partition_responses.first()
         }
         let code = |response: &ProduceResponse| answer(response).map_or(UNKNOWN_SERVER_ERROR, |it| it.error_code);
-        let recipient = Recipient::Leader(part.clone());
+        let recipient = RequestRecipient::Leader(part.clone());
         let response = self.cluster.call_with_retry(&recipient, PRODUCE_VERSIONS, &request, code).await?;
         let leader = self.cluster.find(&recipient).await?;
         self.cluster.mute(leader, response.throttle_time_ms);
@@ -229,7 +234,7 @@ impl Producer {
     pub async fn send_offsets(
         &mut self,
         group: &str,
-        member: Option<&Membership>,
+        member: Option<&GroupMembership>,
         offsets: &[(PartitionName, i64)],
     ) -> Result<(), ClientError> {
         let recipient = self.coordinator()?;
@@ -246,7 +251,7 @@ impl Producer {
             let partition = partition.with_committed_offset(*offset).with_committed_metadata(Some(text("")));
             TxnOffsetCommitRequestTopic::default().with_name(text(&part.topic).into()).with_partitions(vec![partition])
         };
-        let (generation, member) = member.map_or((-1, ""), Membership::generation_and_id);
+        let (generation, member) = member.map_or((-1, ""), GroupMembership::generation_and_id);
         let request = TxnOffsetCommitRequest::default()
             .with_transactional_id(transactional_id.into())
             .with_group_id(text(group).into())
@@ -260,7 +265,7 @@ impl Producer {
                 response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code),
             )
         };
-        let recipient = Recipient::Group(group.to_owned());
+        let recipient = RequestRecipient::Group(group.to_owned());
         self.cluster.call_with_retry(&recipient, 3..=3, &request, code).await.map(drop)
     }
 
@@ -296,9 +301,9 @@ impl Producer {
         self.end(commit).await
     }
 
-    fn coordinator(&self) -> Result<Recipient, ClientError> {
+    fn coordinator(&self) -> Result<RequestRecipient, ClientError> {
         let none = || ClientError::protocol("AddPartitionsToTxn", "the producer has no transactional id");
-        self.id.clone().map(Recipient::Transactions).ok_or_else(none)
+        self.id.clone().map(RequestRecipient::Transactions).ok_or_else(none)
     }
 }
 

@@ -8,14 +8,14 @@ use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 use tokio::time::{Instant, sleep};
 
-use oncelog_engine::batch::contents::{Contents, StoredRecord};
+use oncelog_engine::batch::contents::{BatchContents, StoredRecord};
 use oncelog_engine::batch::{RecordsError, marker};
 use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::{Outcome, SortedMap, SortedSet};
 
-use super::cluster::{RETRY_BACKOFF, Recipient, text};
+use super::cluster::{RETRY_BACKOFF, RequestRecipient, text};
 use super::codes::{FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, NOT_LEADER_OR_FOLLOWER};
-use super::{ClientError, Cluster, PartitionName, records};
+use super::{ClientError, ClusterClient, PartitionName, records};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Isolation {
@@ -57,12 +57,15 @@ const MAX_DECOMPRESSED_BYTES: usize = 256 << 20;
 
 impl PartitionRead {
     /// Decompresses the visible batches, one at a time.
-    pub fn batches(&self) -> impl Iterator<Item = Result<Contents<'_>, ClientError>> {
+    pub fn batches(&self) -> impl Iterator<Item = Result<BatchContents<'_>, ClientError>> {
         self.batches.iter().map(|batch| decompress(batch, usize::MAX))
     }
 
     /// Returns the records of one of [`Self::batches`], without those before the offset that was asked for.
-    pub fn records<'a>(&self, batch: &'a Contents<'_>) -> impl Iterator<Item = Result<StoredRecord<'a>, ClientError>> {
+    pub fn records<'a>(
+        &self,
+        batch: &'a BatchContents<'_>,
+    ) -> impl Iterator<Item = Result<StoredRecord<'a>, ClientError>> {
         let is_early = |record: &StoredRecord<'_>| record.offset < self.from;
         batch
             .records()
@@ -84,9 +87,9 @@ impl PartitionRead {
 }
 
 /// Decompresses a batch, unless its records are larger than `max_bytes` or the client's own limit.
-pub fn decompress(batch: &[u8], max_bytes: usize) -> Result<Contents<'_>, ClientError> {
+pub fn decompress(batch: &[u8], max_bytes: usize) -> Result<BatchContents<'_>, ClientError> {
     let max_bytes = max_bytes.min(MAX_DECOMPRESSED_BYTES);
-    Contents::of(batch, max_bytes).map_err(|error| match error {
+    BatchContents::of(batch, max_bytes).map_err(|error| match error {
         RecordsError::OverBudget => {
             ClientError::protocol("Fetch", format!("a batch decompresses to more than {} MiB", max_bytes >> 20))
         }
@@ -151,7 +154,7 @@ impl Isolation {
     }
 }
 
-impl Cluster {
+impl ClusterClient {
     pub async fn offset(
         &mut self,
         part: &PartitionName,
@@ -218,7 +221,7 @@ impl Cluster {
     }
 
     /// Whether the partition's topic hides aborted records. Only such a topic answers `read_uncommitted` with a list of
-    /// aborted transactions. Unlike [`Cluster::shows_only_committed`], it needs no right but Read.
+    /// aborted transactions. Unlike [`ClusterClient::shows_only_committed`], it needs no right but Read.
     pub async fn hides_aborted(&mut self, part: &PartitionName, offset: i64) -> Result<bool, ClientError> {
         Ok(self.probe(part, offset).await?.aborted_transactions.is_some())
     }
@@ -230,7 +233,7 @@ impl Cluster {
 
     /// Fetches with `read_uncommitted` and a limit of 0 bytes (T-519).
     async fn probe(&mut self, part: &PartitionName, offset: i64) -> Result<PartitionData, ClientError> {
-        let recipient = Recipient::Leader(part.clone());
+        let recipient = RequestRecipient::Leader(part.clone());
         let fetch = limited(request(&[(part, offset)], Isolation::ReadUncommitted, Duration::ZERO, NO_SESSION), 0);
         let code = |response: &FetchResponse| {
             let found = response.responses.iter().flat_map(|topic| &topic.partitions).next();
@@ -248,7 +251,7 @@ impl Cluster {
         }
     }
 
-    /// Works like [`Cluster::read`], but uses fetch sessions. Unchanged partitions are omitted from the result.
+    /// Works like [`ClusterClient::read`], but uses fetch sessions. Unchanged partitions are omitted from the result.
     pub async fn read_in_session(
         &mut self,
         session: &mut ReadSessions,
@@ -279,7 +282,7 @@ impl Cluster {
     ) -> Result<SortedMap<i32, Vec<(&'a PartitionName, i64)>>, ClientError> {
         let mut by_leader: SortedMap<i32, Vec<(&PartitionName, i64)>> = SortedMap::new();
         for (part, offset) in from {
-            let leader = self.find(&Recipient::Leader(part.clone())).await?;
+            let leader = self.find(&RequestRecipient::Leader(part.clone())).await?;
             by_leader.entry(leader).or_default().push((part, *offset));
         }
         Ok(by_leader)
@@ -297,7 +300,7 @@ impl Cluster {
         let partition =
             topics.flat_map(|topic| &topic.partitions).find(|partition| partition.partition_index == part.index);
         let Some(partition) = partition else { return Ok(None) };
-        check_code(partition.error_code).inspect_err(|_| self.forget(&Recipient::Leader(part.clone())))?;
+        check_code(partition.error_code).inspect_err(|_| self.forget(&RequestRecipient::Leader(part.clone())))?;
         let end = match isolation {
             Isolation::ReadUncommitted => partition.high_watermark,
             Isolation::ReadCommitted => partition.last_stable_offset,

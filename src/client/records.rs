@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 
-use oncelog_engine::batch::{Header, checksum};
+use oncelog_engine::batch::{BatchHeader, checksum};
 
 /// Splits the first batch off `bytes` and verifies its CRC. Returns `None` if the batch is incomplete.
-pub(super) fn next(bytes: &mut Bytes) -> Result<Option<(Header, Bytes)>, &'static str> {
-    let Some(header) = Header::read(bytes) else { return Ok(None) };
+pub(super) fn next(bytes: &mut Bytes) -> Result<Option<(BatchHeader, Bytes)>, &'static str> {
+    let Some(header) = BatchHeader::read(bytes) else { return Ok(None) };
     let size = header.size().ok_or("a batch has no length")?;
     if header.magic != 2 {
         return Err("a batch is not of format 2");

@@ -18,7 +18,10 @@ use oncelog_engine::group::share::letters::{
 use oncelog_engine::{SortedMap, SortedSet};
 
 use super::codes::{GROUP_ID_NOT_FOUND, MESSAGE_TOO_LARGE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION};
-use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead, Producer, Record, decompress};
+use super::{
+    ClientError, ClusterClient, Isolation, KafkaProducer, OffsetSpec, PartitionName, PartitionRead, RecordToWrite,
+    decompress,
+};
 
 /// Records are sent in batches of about this size.
 const BATCH_BYTES: usize = 64 << 10;
@@ -32,18 +35,18 @@ const FIRST_PASS: usize = 8;
 const CLOCK_SKEW_MS: i64 = 60_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mode {
+pub enum RedriveMode {
     /// Changes nothing, and counts lost records instead of failing.
     Count,
     Send,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub struct Redrive<'a> {
+pub struct RedriveRequest<'a> {
     pub group: &'a str,
     /// Without it, the group's dead-letter topic is read.
     pub topic: Option<&'a str>,
-    pub mode: Mode,
+    pub mode: RedriveMode,
     pub skips_lost: bool,
     pub max_records: u64,
     /// No more letters are read after this time.
@@ -55,7 +58,7 @@ pub struct Redrive<'a> {
 
 #[derive(Debug, Default, Serialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the JSON output")]
-pub struct Redriven {
+pub struct RedriveResult {
     pub dry_run: bool,
     pub topic: String,
     pub records: u64,
@@ -104,7 +107,7 @@ struct Letter {
     offset: i64,
     written_ms: i64,
     topic_id: Option<String>,
-    copy: Option<Record>,
+    copy: Option<RecordToWrite>,
 }
 
 /// A partition as it was before the redrive wrote to it.
@@ -117,9 +120,9 @@ struct Target {
 
 /// A redrive in progress.
 struct Run<'a> {
-    plan: Redrive<'a>,
-    producer: Producer,
-    done: Redriven,
+    plan: RedriveRequest<'a>,
+    producer: KafkaProducer,
+    done: RedriveResult,
     /// The topics in which the group has start offsets. No other topic is written to.
     group_topics: SortedSet<String>,
     /// The letters whose records are not sent yet, by the partition of those records.
@@ -132,12 +135,12 @@ struct Run<'a> {
     /// Whether a partition hides aborted records. It is asked only when a record is missing.
     hiding: SortedMap<PartitionName, bool>,
     taken: u64,
-    batch: Vec<Record>,
+    batch: Vec<RecordToWrite>,
     batch_bytes: usize,
 }
 
-impl Redrive<'_> {
-    pub async fn run(self, mut cluster: Cluster) -> Result<Redriven, RedriveError> {
+impl RedriveRequest<'_> {
+    pub async fn run(self, mut cluster: ClusterClient) -> Result<RedriveResult, RedriveError> {
         let topic = match self.topic {
             Some(topic) => topic.to_owned(),
             None => {
@@ -158,10 +161,10 @@ impl Redrive<'_> {
         };
         // This ends an earlier redrive, so the position that is read next is final.
         let producer = match self.mode {
-            Mode::Send => Producer::transactional(cluster, &id, self.timeout_ms).await?,
-            Mode::Count => Producer::plain(cluster),
+            RedriveMode::Send => KafkaProducer::transactional(cluster, &id, self.timeout_ms).await?,
+            RedriveMode::Count => KafkaProducer::plain(cluster),
         };
-        let done = Redriven { dry_run: self.mode == Mode::Count, topic, ..Redriven::default() };
+        let done = RedriveResult { dry_run: self.mode == RedriveMode::Count, topic, ..RedriveResult::default() };
         let letters = SortedMap::new();
         let mut run = Run {
             plan: self,
@@ -209,7 +212,7 @@ impl Run<'_> {
             }
         }
         self.send_letters().await?;
-        let commits = self.plan.mode == Mode::Send && !moved.is_empty();
+        let commits = self.plan.mode == RedriveMode::Send && !moved.is_empty();
         if commits {
             self.producer.send_offsets(id, None, &moved).await?;
         }
@@ -265,7 +268,7 @@ impl Run<'_> {
         let index = header(PARTITION_HEADER)?.parse().ok()?;
         let offset = header(OFFSET_HEADER)?.parse().ok()?;
         let key = record.key.filter(|key| *key != stand_in_key(self.plan.group, topic, index, offset));
-        let copy = key.or(record.value).map(|_| Record {
+        let copy = key.or(record.value).map(|_| RecordToWrite {
             key: key.map(<[u8]>::to_vec),
             headers: Vec::new(),
             ..to_send(record)
@@ -341,7 +344,7 @@ impl Run<'_> {
     }
 
     fn may_skip(&self) -> bool {
-        self.plan.skips_lost || self.plan.mode == Mode::Count
+        self.plan.skips_lost || self.plan.mode == RedriveMode::Count
     }
 
     fn lose(&mut self, part: &PartitionName, offset: i64) -> Result<(), RedriveError> {
@@ -430,7 +433,7 @@ impl Run<'_> {
             self.flush(part).await?;
         }
         self.batch.push(record);
-        self.batch_bytes += bytes + size_of::<Record>();
+        self.batch_bytes += bytes + size_of::<RecordToWrite>();
         self.done.records += 1;
         *self.done.targets.entry(part.topic.to_string()).or_default() += 1;
         self.done.from_copies += u64::from(original.is_none());
@@ -440,7 +443,7 @@ impl Run<'_> {
     async fn flush(&mut self, part: &PartitionName) -> Result<(), ClientError> {
         let batch = std::mem::take(&mut self.batch);
         self.batch_bytes = 0;
-        if batch.is_empty() || self.plan.mode == Mode::Count {
+        if batch.is_empty() || self.plan.mode == RedriveMode::Count {
             return Ok(());
         }
         match self.producer.send(part, batch.clone()).await {
@@ -457,7 +460,12 @@ impl Run<'_> {
 }
 
 /// It gets a new timestamp, or retention might delete it before the group has seen it.
-fn to_send(record: &StoredRecord<'_>) -> Record {
+fn to_send(record: &StoredRecord<'_>) -> RecordToWrite {
     let headers = record.headers().map(|(name, value)| (name.to_vec(), value.map(<[u8]>::to_vec))).collect();
-    Record { key: record.key.map(<[u8]>::to_vec), value: record.value.map(<[u8]>::to_vec), headers, timestamp_ms: None }
+    RecordToWrite {
+        key: record.key.map(<[u8]>::to_vec),
+        value: record.value.map(<[u8]>::to_vec),
+        headers,
+        timestamp_ms: None,
+    }
 }

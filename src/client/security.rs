@@ -17,20 +17,20 @@ use oncelog_engine::access::ScramMechanism;
 use super::ClientError;
 use super::cluster::text;
 use super::codes::{ILLEGAL_SASL_STATE, UNSUPPORTED_SASL_MECHANISM};
-use super::connection::{Connection, Stream};
+use super::connection::{BrokerConnection, BrokerStream};
 
 /// How connections are secured. The default is PLAINTEXT.
 #[derive(Clone, Default)]
-pub struct Security {
+pub struct ClientSecurity {
     /// Set for SSL and SASL_SSL.
     pub tls: Option<Arc<ClientConfig>>,
     /// Set for SASL_PLAINTEXT and SASL_SSL.
-    pub login: Option<Login>,
+    pub login: Option<SaslLogin>,
 }
 
 /// A SASL credential.
 #[derive(Debug, Clone)]
-pub struct Login {
+pub struct SaslLogin {
     pub mechanism: Mechanism,
     /// The user; empty for OAUTHBEARER, where the token names it.
     pub user: String,
@@ -38,14 +38,14 @@ pub struct Login {
     pub secret: Secret,
 }
 
-impl Security {
+impl ClientSecurity {
     /// Performs the TLS handshake with `host`, if TLS is configured.
     pub async fn encrypt(
         &self,
         host: &str,
         socket: TcpStream,
         within: Duration,
-    ) -> Result<Box<dyn Stream>, ClientError> {
+    ) -> Result<Box<dyn BrokerStream>, ClientError> {
         let Some(config) = &self.tls else { return Ok(Box::new(socket)) };
         let done = timeout(within, tls::connect(Arc::clone(config), host, socket)).await;
         match done.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
@@ -55,9 +55,12 @@ impl Security {
     }
 }
 
-impl Login {
+impl SaslLogin {
     /// Authenticates, and returns the lifetime of the session if it has one (KIP-368).
-    pub(super) async fn authenticate(&self, connection: &mut Connection) -> Result<Option<Duration>, ClientError> {
+    pub(super) async fn authenticate(
+        &self,
+        connection: &mut BrokerConnection,
+    ) -> Result<Option<Duration>, ClientError> {
         let name = self.mechanism.as_str();
         let response =
             connection.call_unchecked(1..=1, &SaslHandshakeRequest::default().with_mechanism(text(name))).await?;
@@ -87,11 +90,11 @@ impl Login {
 
     async fn scram(
         &self,
-        connection: &mut Connection,
+        connection: &mut BrokerConnection,
         hash: ScramMechanism,
     ) -> Result<SaslAuthenticateResponse, ClientError> {
         let unproven = |why| ClientError::Sasl(format!("the broker did not prove that it knows the user: {why}"));
-        let mut client = scram::Client::new(hash, &self.user, self.secret.expose());
+        let mut client = scram::ScramClient::new(hash, &self.user, self.secret.expose());
         let first = step(connection, client.first()).await?;
         let proof = client.prove(&first.auth_bytes).map_err(unproven)?;
         let last = step(connection, proof).await?;
@@ -99,7 +102,7 @@ impl Login {
         Ok(last)
     }
 
-    async fn bearer(&self, connection: &mut Connection) -> Result<SaslAuthenticateResponse, ClientError> {
+    async fn bearer(&self, connection: &mut BrokerConnection) -> Result<SaslAuthenticateResponse, ClientError> {
         let response = step(connection, oauth::message(self.secret.expose())).await?;
         if response.auth_bytes.is_empty() {
             return Ok(response);
@@ -110,7 +113,7 @@ impl Login {
     }
 }
 
-async fn step(connection: &mut Connection, message: Vec<u8>) -> Result<SaslAuthenticateResponse, ClientError> {
+async fn step(connection: &mut BrokerConnection, message: Vec<u8>) -> Result<SaslAuthenticateResponse, ClientError> {
     let response = connection
         .call_unchecked(0..=2, &SaslAuthenticateRequest::default().with_auth_bytes(Bytes::from(message)))
         .await?;

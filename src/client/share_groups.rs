@@ -12,10 +12,10 @@ use kafka_protocol::messages::{
 use oncelog_engine::SortedMap;
 use oncelog_engine::group::GroupType;
 
-use super::cluster::{Recipient, text};
+use super::cluster::{RequestRecipient, text};
 use super::codes::{GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION};
 use super::groups::{GroupDetails, MemberDetails};
-use super::{ClientError, Cluster, PartitionName};
+use super::{ClientError, ClusterClient, PartitionName};
 
 /// A share group's position in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,10 +26,10 @@ pub struct ShareStart {
     pub lag: Option<i64>,
 }
 
-impl Cluster {
+impl ClusterClient {
     /// Returns `None` if there is no such share group, or if the broker has none at all.
     pub(super) async fn describe_share_group(&mut self, name: &str) -> Result<Option<GroupDetails>, ClientError> {
-        let recipient = Recipient::Group(name.to_owned());
+        let recipient = RequestRecipient::Group(name.to_owned());
         if !self.serves::<ShareGroupDescribeRequest>(&recipient).await? {
             return Ok(None);
         }
@@ -76,7 +76,7 @@ impl Cluster {
         let topic = |(name, all)| AlteredTopic::default().with_topic_name(text(name).into()).with_partitions(all);
         let request = AlterShareGroupOffsetsRequest::default().with_group_id(text(name).into());
         let request = request.with_topics(topics.into_iter().map(topic).collect());
-        let response = self.call(&Recipient::Group(name.to_owned()), 0..=0, &request).await?;
+        let response = self.call(&RequestRecipient::Group(name.to_owned()), 0..=0, &request).await?;
         ClientError::check_code(API, response.error_code, None)?;
         let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
         partitions.try_for_each(|partition| ClientError::check_code(API, partition.error_code, None))
@@ -86,7 +86,7 @@ impl Cluster {
         const API: &str = "DescribeShareGroupOffsets";
         let group = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(text(name).into()).with_topics(None);
         let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
-        let groups = self.call(&Recipient::Group(name.to_owned()), 0..=1, &request).await?.groups;
+        let groups = self.call(&RequestRecipient::Group(name.to_owned()), 0..=1, &request).await?.groups;
         if groups.is_empty() {
             return Err(ClientError::protocol(API, "the response omits the group"));
         }

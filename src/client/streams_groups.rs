@@ -5,11 +5,11 @@ use kafka_protocol::messages::streams_group_describe_response::{Member, Subtopol
 
 use oncelog_engine::SortedSet;
 use oncelog_engine::group::GroupType;
-use oncelog_engine::group::streams::{ASSIGNOR, Role, changelog_lag};
+use oncelog_engine::group::streams::{ASSIGNOR, TaskRole, changelog_lag};
 
 use super::cluster::text;
 use super::codes::{GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION};
-use super::{ClientError, Cluster, GroupDetails, MemberDetails, PartitionName, Recipient, Topic};
+use super::{ClientError, ClusterClient, GroupDetails, MemberDetails, PartitionName, RequestRecipient, TopicMetadata};
 
 /// What a streams group has besides its members.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub struct StreamsDetails {
 pub struct HeldTask {
     pub subtopology: String,
     pub partition: i32,
-    pub role: Role,
+    pub role: TaskRole,
     pub member: String,
     pub client: String,
     pub inputs: Vec<PartitionName>,
@@ -32,10 +32,10 @@ pub struct HeldTask {
     pub changelog_lag: Option<i64>,
 }
 
-impl Cluster {
+impl ClusterClient {
     /// Returns `None` if there is no such streams group, or if the broker has none at all.
     pub(super) async fn describe_streams_group(&mut self, name: &str) -> Result<Option<GroupDetails>, ClientError> {
-        let recipient = Recipient::Group(name.to_owned());
+        let recipient = RequestRecipient::Group(name.to_owned());
         if !self.serves::<StreamsGroupDescribeRequest>(&recipient).await? {
             return Ok(None);
         }
@@ -46,13 +46,13 @@ impl Cluster {
             return Ok(None);
         };
         ClientError::check_code("StreamsGroupDescribe", group.error_code, group.error_message.as_ref())?;
-        let existing: SortedSet<PartitionName> = self.topics().await?.iter().flat_map(Topic::parts).collect();
+        let existing: SortedSet<PartitionName> = self.topics().await?.iter().flat_map(TopicMetadata::parts).collect();
         let subtopologies = group.topology.and_then(|topology| topology.subtopologies).unwrap_or_default();
         let mut members = Vec::new();
         let mut tasks = Vec::new();
         for member in group.members {
             let own = held_tasks(&member, &subtopologies, &existing);
-            let active = own.iter().filter(|task| task.role == Role::Active);
+            let active = own.iter().filter(|task| task.role == TaskRole::Active);
             let assigned = active.flat_map(|task| task.inputs.iter().cloned()).collect();
             members.push(MemberDetails {
                 id: member.member_id.to_string(),
@@ -76,7 +76,7 @@ impl Cluster {
 fn held_tasks(member: &Member, subtopologies: &[Subtopology], existing: &SortedSet<PartitionName>) -> Vec<HeldTask> {
     let mut all = Vec::new();
     for (role, lists) in
-        [(Role::Active, &member.assignment.active_tasks), (Role::Standby, &member.assignment.standby_tasks)]
+        [(TaskRole::Active, &member.assignment.active_tasks), (TaskRole::Standby, &member.assignment.standby_tasks)]
     {
         for list in lists {
             let own = subtopologies.iter().filter(|subtopology| subtopology.subtopology_id == list.subtopology_id);

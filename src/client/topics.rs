@@ -19,26 +19,26 @@ use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{SortedMap, SortedSet, TopicId, history};
 use oncelog_wire::HISTORY_BEHIND_TAG;
 
-use super::cluster::{Recipient, text};
+use super::cluster::{RequestRecipient, text};
 use super::codes::{KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION};
-use super::{ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName};
+use super::{ClientError, ClusterClient, ConfigResource, Isolation, OffsetSpec, PartitionName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Topic {
+pub struct TopicMetadata {
     pub name: String,
     pub internal: bool,
     /// The partitions, sorted by index.
-    pub partitions: Vec<Partition>,
+    pub partitions: Vec<PartitionMetadata>,
 }
 
-impl Topic {
+impl TopicMetadata {
     pub fn parts(&self) -> impl Iterator<Item = PartitionName> {
         self.partitions.iter().map(|partition| PartitionName::new(&self.name, partition.index))
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Partition {
+pub struct PartitionMetadata {
     pub index: i32,
     /// The leader's node id. It is negative while there is no leader.
     pub leader: i32,
@@ -46,7 +46,7 @@ pub struct Partition {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Setting {
+pub struct TopicSetting {
     pub name: String,
     /// `None` if the broker hides the value.
     pub value: Option<String>,
@@ -66,7 +66,7 @@ const BROKER_RESOURCE: i8 = 4;
 /// Kafka reports a topic that it is creating like one that it will not create, so only time tells them apart.
 const CREATION_WAIT: Duration = Duration::from_secs(2);
 
-impl Cluster {
+impl ClusterClient {
     /// Returns the cluster id, which stays the same as long as the cluster's data exists.
     pub async fn id(&mut self) -> Result<String, ClientError> {
         let id = self.metadata(None).await?.cluster_id;
@@ -74,9 +74,9 @@ impl Cluster {
     }
 
     /// Returns all topics, sorted by name.
-    pub async fn topics(&mut self) -> Result<Vec<Topic>, ClientError> {
+    pub async fn topics(&mut self) -> Result<Vec<TopicMetadata>, ClientError> {
         let response = self.fetch_metadata(None).await?;
-        let mut topics: Vec<Topic> = response.topics.iter().map(topic).collect();
+        let mut topics: Vec<TopicMetadata> = response.topics.iter().map(topic).collect();
         topics.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(topics)
     }
@@ -90,11 +90,11 @@ impl Cluster {
                 found => topics.push(found?),
             }
         }
-        let found: SortedSet<PartitionName> = topics.iter().flat_map(Topic::parts).collect();
+        let found: SortedSet<PartitionName> = topics.iter().flat_map(TopicMetadata::parts).collect();
         Ok(parts.intersection(&found).cloned().collect())
     }
 
-    pub async fn topic(&mut self, name: &str) -> Result<Topic, ClientError> {
+    pub async fn topic(&mut self, name: &str) -> Result<TopicMetadata, ClientError> {
         let response = self.metadata(Some(name)).await?;
         let metadata =
             response.topics.first().ok_or_else(|| ClientError::protocol("Metadata", "the response omits the topic"))?;
@@ -106,7 +106,7 @@ impl Cluster {
     pub async fn topic_id(&mut self, name: &str) -> Result<String, ClientError> {
         let named = MetadataRequestTopic::default().with_name(Some(text(name).into()));
         let request = MetadataRequest::default().with_topics(Some(vec![named])).with_allow_auto_topic_creation(false);
-        let found = self.call(&Recipient::AnyBroker, 10..=12, &request).await?.topics.pop();
+        let found = self.call(&RequestRecipient::AnyBroker, 10..=12, &request).await?.topics.pop();
         let found = found.ok_or_else(|| ClientError::protocol("Metadata", "the response omits the topic"))?;
         ClientError::check_code("Metadata", found.error_code, None)?;
         Ok(topic_id_text(TopicId(found.topic_id.into_bytes())))
@@ -114,8 +114,8 @@ impl Cluster {
 
     /// Asks the partition's leader for its topic, so the answer is no older than the last fetch. The id is all zeros if the
     /// broker is too old to tell it.
-    pub async fn topic_from_leader(&mut self, part: &PartitionName) -> Result<(TopicId, Topic), ClientError> {
-        let recipient = Recipient::Leader(part.clone());
+    pub async fn topic_from_leader(&mut self, part: &PartitionName) -> Result<(TopicId, TopicMetadata), ClientError> {
+        let recipient = RequestRecipient::Leader(part.clone());
         let leader = self.find(&recipient).await?;
         let named = MetadataRequestTopic::default().with_name(Some(text(&part.topic).into()));
         let response = self.metadata_from(leader, 4..=12, Some(vec![named])).await;
@@ -126,10 +126,10 @@ impl Cluster {
     }
 
     /// Works like [`Self::topic`], but lets the broker create a missing topic, as producers do.
-    pub async fn topic_to_write(&mut self, name: &str) -> Result<Topic, ClientError> {
+    pub async fn topic_to_write(&mut self, name: &str) -> Result<TopicMetadata, ClientError> {
         let named = MetadataRequestTopic::default().with_name(Some(text(name).into()));
         let request = MetadataRequest::default().with_topics(Some(vec![named])).with_allow_auto_topic_creation(true);
-        self.call(&Recipient::AnyBroker, 4..=9, &request).await?;
+        self.call(&RequestRecipient::AnyBroker, 4..=9, &request).await?;
         let deadline = Instant::now() + CREATION_WAIT;
         loop {
             match self.topic(name).await {
@@ -140,12 +140,12 @@ impl Cluster {
     }
 
     /// Returns all settings of a topic, sorted by name.
-    pub async fn settings(&mut self, topic: &str) -> Result<Vec<Setting>, ClientError> {
-        self.settings_of(Configured::Topic, topic).await
+    pub async fn settings(&mut self, topic: &str) -> Result<Vec<TopicSetting>, ClientError> {
+        self.settings_of(ConfigResource::Topic, topic).await
     }
 
     /// Returns none if the user may not describe the topic's configs, which neither reading nor writing requires.
-    pub async fn visible_settings(&mut self, topic: &str) -> Result<Vec<Setting>, ClientError> {
+    pub async fn visible_settings(&mut self, topic: &str) -> Result<Vec<TopicSetting>, ClientError> {
         match self.settings(topic).await {
             Err(failure) if failure.code() == Some(TOPIC_AUTHORIZATION_FAILED) => Ok(Vec::new()),
             settings => settings,
@@ -155,32 +155,33 @@ impl Cluster {
     /// Whether the topic's `isolation.level` hides aborted and open records from every consumer. Without the right to
     /// describe its configs, that is not known.
     pub async fn shows_only_committed(&mut self, topic: &str) -> Result<bool, ClientError> {
-        let hides =
-            |setting: &Setting| setting.name == ISOLATION_CONFIG && setting.value.as_deref() == Some("read_committed");
+        let hides = |setting: &TopicSetting| {
+            setting.name == ISOLATION_CONFIG && setting.value.as_deref() == Some("read_committed")
+        };
         Ok(self.visible_settings(topic).await?.iter().any(hides))
     }
 
     /// Returns all settings of a group. Its own have the origin [`SettingOrigin::Topic`].
-    pub async fn group_settings(&mut self, group: &str) -> Result<Vec<Setting>, ClientError> {
-        self.settings_of(Configured::Group, group).await
+    pub async fn group_settings(&mut self, group: &str) -> Result<Vec<TopicSetting>, ClientError> {
+        self.settings_of(ConfigResource::Group, group).await
     }
 
-    pub async fn settings_of(&mut self, of: Configured, name: &str) -> Result<Vec<Setting>, ClientError> {
-        self.describe_configs(&Recipient::AnyBroker, of as i8, name).await
+    pub async fn settings_of(&mut self, of: ConfigResource, name: &str) -> Result<Vec<TopicSetting>, ClientError> {
+        self.describe_configs(&RequestRecipient::AnyBroker, of as i8, name).await
     }
 
     /// Returns the settings of the broker that takes admin requests.
-    pub async fn broker_settings(&mut self) -> Result<Vec<Setting>, ClientError> {
+    pub async fn broker_settings(&mut self) -> Result<Vec<TopicSetting>, ClientError> {
         let node = self.controller().await?;
-        self.describe_configs(&Recipient::Node(node), BROKER_RESOURCE, &node.to_string()).await
+        self.describe_configs(&RequestRecipient::Node(node), BROKER_RESOURCE, &node.to_string()).await
     }
 
     async fn describe_configs(
         &mut self,
-        recipient: &Recipient,
+        recipient: &RequestRecipient,
         kind: i8,
         name: &str,
-    ) -> Result<Vec<Setting>, ClientError> {
+    ) -> Result<Vec<TopicSetting>, ClientError> {
         const API: &str = "DescribeConfigs";
         let resource = DescribeConfigsResource::default().with_resource_type(kind).with_resource_name(text(name));
         let request = DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]);
@@ -188,7 +189,7 @@ impl Cluster {
         let result =
             response.results.first().ok_or_else(|| ClientError::protocol(API, "the response omits the topic"))?;
         ClientError::check_code(API, result.error_code, result.error_message.as_ref())?;
-        let mut settings: Vec<Setting> = result.configs.iter().map(setting).collect();
+        let mut settings: Vec<TopicSetting> = result.configs.iter().map(setting).collect();
         settings.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(settings)
     }
@@ -275,7 +276,7 @@ impl Cluster {
     ) -> Result<Vec<(PartitionName, ListOffsetsPartitionResponse)>, ClientError> {
         let mut by_leader: SortedMap<i32, Vec<&PartitionName>> = SortedMap::new();
         for part in parts {
-            by_leader.entry(self.find(&Recipient::Leader(part.clone())).await?).or_default().push(part);
+            by_leader.entry(self.find(&RequestRecipient::Leader(part.clone())).await?).or_default().push(part);
         }
         let mut offsets = Vec::new();
         for led in by_leader.values() {
@@ -286,7 +287,8 @@ impl Cluster {
                     response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
                 codes.find(|code| *code != 0 && Some(*code) != without).unwrap_or(0)
             };
-            let response = self.call_with_retry(&Recipient::Leader((*first).clone()), 2..=7, &request, code).await?;
+            let response =
+                self.call_with_retry(&RequestRecipient::Leader((*first).clone()), 2..=7, &request, code).await?;
             let found = response
                 .topics
                 .iter()
@@ -308,7 +310,7 @@ impl Cluster {
         let mut parts: SortedMap<PartitionName, i64> = SortedMap::new();
         for node in self.nodes() {
             let request = DescribeLogDirsRequest::default().with_topics(None);
-            let response = self.call(&Recipient::Node(node), 0..=4, &request).await?;
+            let response = self.call(&RequestRecipient::Node(node), 0..=4, &request).await?;
             for topic in response.results.iter().flat_map(|dir| &dir.topics) {
                 for partition in topic.partitions.iter().filter(|partition| !partition.is_future_key) {
                     let size = parts.entry(PartitionName::new(&topic.name, partition.partition_index)).or_default();
@@ -325,25 +327,25 @@ impl Cluster {
     }
 }
 
-pub(super) fn topic(metadata: &MetadataResponseTopic) -> Topic {
-    let partition = |partition: &MetadataResponsePartition| Partition {
+pub(super) fn topic(metadata: &MetadataResponseTopic) -> TopicMetadata {
+    let partition = |partition: &MetadataResponsePartition| PartitionMetadata {
         index: partition.partition_index,
         leader: partition.leader_id.0,
         replicas: partition.replica_nodes.len(),
     };
-    let mut partitions: Vec<Partition> = metadata.partitions.iter().map(partition).collect();
+    let mut partitions: Vec<PartitionMetadata> = metadata.partitions.iter().map(partition).collect();
     partitions.sort_by_key(|partition| partition.index);
     let name = metadata.name.as_ref().map(|name| name.to_string()).unwrap_or_default();
-    Topic { name, internal: metadata.is_internal, partitions }
+    TopicMetadata { name, internal: metadata.is_internal, partitions }
 }
 
-fn setting(config: &DescribeConfigsResourceResult) -> Setting {
+fn setting(config: &DescribeConfigsResourceResult) -> TopicSetting {
     let source = match config.config_source {
         1 | 8 => SettingOrigin::Topic,
         2..=4 => SettingOrigin::Broker,
         _ => SettingOrigin::Default,
     };
-    Setting { name: config.name.to_string(), value: config.value.as_ref().map(ToString::to_string), source }
+    TopicSetting { name: config.name.to_string(), value: config.value.as_ref().map(ToString::to_string), source }
 }
 
 fn request(parts: &[&PartitionName], isolation: Isolation, at: OffsetSpec) -> ListOffsetsRequest {

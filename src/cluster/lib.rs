@@ -34,43 +34,43 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 pub use cache::scrub::CacheScrub;
-pub use cache::view::{Freshness, VIEW_SETTINGS, View};
-pub use cache::warming::Warmer;
-pub use checkpoints::checkpoint::{Checkpoint, Finished};
+pub use cache::view::{CachedLogView, VIEW_SETTINGS, ViewFreshness};
+pub use cache::warming::CacheWarmer;
+pub use checkpoints::checkpoint::{CheckpointRun, FinishedCheckpoint};
 pub use checkpoints::emergency_snapshots::{RescueFate, passed_rescues};
-pub use checkpoints::garbage::{Collected, Collection};
-pub use checkpoints::inventory::Inventory;
-pub use checkpoints::lifetime::{Lifetime, Lifetimes};
-pub use checkpoints::purge::{Purge, PurgeNeed};
+pub use checkpoints::garbage::{CollectedGarbage, GarbageCollection};
+pub use checkpoints::inventory::ObjectInventory;
+pub use checkpoints::lifetime::{RecordLifetime, TopicLifetimes};
+pub use checkpoints::purge::{BucketPurge, PurgeNeed};
 pub use gaps::LogRepair;
-pub use journal::bulk::Pack;
+pub use journal::bulk::PendingPack;
 pub use journal::chain::REPAIR_MS;
 pub use journal::disk::ClusterDisk;
-pub use journal::evidence::{BEHIND, Behind, Evidence};
-pub use journal::follower::{Claimed, Follower, JoinError, Polled};
-pub use journal::format::{FORMAT, FileNumber, Retained, outdated_format};
+pub use journal::evidence::{BEHIND, DatabaseBehind, JournalEvidence};
+pub use journal::follower::{ClaimResult, JoinError, JournalFollower, PolledFrames};
+pub use journal::format::{FORMAT, FileNumber, RetainedCheckpoint, outdated_format};
 pub use journal::rows::ClusterRows;
-pub use journal::writer::{DEPOSED, Writer};
-pub use restore::adopt::{Adopted, Adoption, adopt};
+pub use journal::writer::{DEPOSED, LeaderWriter};
+pub use restore::adopt::{AdoptedBytes, NodeAdoption, adopt};
 pub use restore::emergency_snapshot::EmergencySnapshot;
-pub use restore::export::{Exported, export};
-pub use restore::heartbeat_objects::{HeartbeatObject, HeartbeatWriter, Pace};
-pub use restore::listing::{Reachable, ReachableKind, Reachables, reachable_states};
+pub use restore::export::{ExportedBackup, export};
+pub use restore::heartbeat_objects::{HeartbeatObject, HeartbeatWriter, LeaderPace};
+pub use restore::listing::{ReachableKind, ReachableState, ReachableStates, reachable_states};
 pub use restore::replica::{ReplicaState, WholeState, inspect_replica};
 pub use restore::{
-    AccessChanges, Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into,
-    timestamp,
+    AccessChanges, PartitionLoss, RescueUse, RestoreFencing, RestorePreview, RestoreRequest, RestoreResult, leave,
+    preview, restore, restore_into, timestamp,
 };
 pub use services::bucket::{Bucket, BucketUsage};
 #[cfg(any(test, feature = "testing"))]
 pub use services::memory;
 pub use services::{backend, findings};
-pub use sizes::Sizes;
-pub use state::notes::{Doubt, PossibleLoss, PurgeNote};
-pub use state::replicated_state::{Counts, ReplicatedState};
+pub use sizes::ClusterSizes;
+pub use state::notes::{PossibleLoss, PurgeNote, TakeoverDoubt};
+pub use state::replicated_state::{ReplicatedState, StateCounts};
 
-use backend::{Objects, SharedJournal};
-use members::Contact;
+use backend::{BucketObjects, SharedJournal};
+use members::MemberContact;
 use oncelog_engine::Now;
 use oncelog_store::disk::Disk;
 
@@ -78,7 +78,7 @@ use oncelog_store::disk::Disk;
 pub const FIRST_RETRY_MS: u64 = 500;
 
 /// The time, as the caller knows it.
-pub trait Timing: Send + Sync {
+pub trait ClusterTiming: Send + Sync {
     fn now(&self) -> Now;
     /// The monotonic time, for measurements.
     fn mono_us(&self) -> i64 {
@@ -90,7 +90,7 @@ pub trait Timing: Send + Sync {
 
 /// How far a command has come.
 #[derive(Debug, Clone, Copy)]
-pub enum Progress<'a> {
+pub enum CommandProgress<'a> {
     /// What it is doing, perhaps with a count after a colon.
     Stage(&'a str),
     Bytes {
@@ -101,35 +101,35 @@ pub enum Progress<'a> {
 }
 
 /// Opens another connection to the database.
-pub type Connect = Arc<dyn Fn() -> Box<dyn SharedJournal> + Send + Sync>;
+pub type ConnectDatabase = Arc<dyn Fn() -> Box<dyn SharedJournal> + Send + Sync>;
 
 /// Everything that one process needs to take part in a cluster.
 #[derive(Clone)]
-pub struct Setup {
-    pub connect: Connect,
-    pub objects: Arc<dyn Objects>,
+pub struct ClusterSetup {
+    pub connect: ConnectDatabase,
+    pub objects: Arc<dyn BucketObjects>,
     /// The cache's folder, which must be empty.
     pub cache: Arc<dyn Disk>,
     /// The path under which SQLite finds that folder.
     pub cache_root: PathBuf,
-    pub timing: Arc<dyn Timing>,
+    pub timing: Arc<dyn ClusterTiming>,
     pub node: i32,
     /// A random number above 0 that no other process has.
     pub writer: i64,
     /// The id of the cluster if this process is the one to create it.
     pub fresh_id: String,
-    pub limits: Limits,
-    pub sizes: Sizes,
+    pub limits: ClusterLimits,
+    pub sizes: ClusterSizes,
     /// The highest format that this release knows.
     pub format: u8,
     /// `None` for a command, which is no member.
-    pub contact: Option<Contact>,
+    pub contact: Option<MemberContact>,
     /// Whether threads run [`ReplicatedState::run_downloads`]. Otherwise each read downloads for itself.
     pub has_download_threads: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub struct Limits {
+pub struct ClusterLimits {
     pub cache_bytes: u64,
     pub journal_bytes: u64,
     /// The memory for copies of the newest frames.
@@ -137,12 +137,12 @@ pub struct Limits {
     pub history_ms: i64,
     /// Large appends beyond this rate go to the bucket.
     pub database_bytes_per_second: u64,
-    pub transfers: Transfers,
+    pub transfers: TransferLimits,
 }
 
 /// What a process may spend on requests to the bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Transfers {
+pub struct TransferLimits {
     pub download_threads: usize,
     /// The memory for running downloads. A larger one runs alone.
     pub download_bytes: u64,
@@ -152,7 +152,7 @@ pub struct Transfers {
     pub upload_threads: usize,
 }
 
-impl Transfers {
+impl TransferLimits {
     pub fn within(memory_bytes: u64) -> Self {
         let threads = |bytes_each: u64| cache::chunks::as_usize(memory_bytes / bytes_each);
         Self {

@@ -1,8 +1,8 @@
 //! The sizes at which cluster mode changes its course.
 
-/// A broker has [`Sizes::REAL`]. Tests and the simulator pass small ones, so that a short run crosses every limit.
+/// A broker has [`ClusterSizes::REAL`]. Tests and the simulator pass small ones, so that a short run crosses every limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Sizes {
+pub struct ClusterSizes {
     /// A frame holds this much, or one larger entry. Larger frames are no faster, and keep small ones waiting.
     pub frame_bytes: usize,
     /// Followers wait for a larger entry for as long as it takes at this rate.
@@ -48,7 +48,7 @@ pub struct Sizes {
     pub followed_bytes: u64,
 }
 
-impl Sizes {
+impl ClusterSizes {
     pub const REAL: Self = Self {
         frame_bytes: 1 << 20,
         slowest_bytes_per_ms: 1 << 10,

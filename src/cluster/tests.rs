@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use oncelog_engine::fields::Writer;
+use oncelog_engine::fields::RowWriter;
 
 use crate::cache::chunks::Local;
 use crate::checkpoints::history::{MAX_TAILS, read_history, retain};
@@ -12,16 +12,18 @@ use crate::checkpoints::manifest::{ListedFile, Manifest, MetaLayers};
 use crate::checkpoints::packing::{new_ranges, pack, sparse_objects};
 use crate::checkpoints::pages::due_runs;
 use crate::checkpoints::tails::Reaches;
-use crate::journal::format::{Entry, FORMAT, Frame, ObjectName, Page, Piece, PiecePage, Place, Retained, seal};
+use crate::journal::format::{
+    BucketPlace, Entry, FORMAT, Frame, ObjectName, Page, Piece, PiecePage, RetainedCheckpoint, seal,
+};
 use crate::restore::LEAP;
-use crate::services::backend::{Position, Row};
+use crate::services::backend::{FramePosition, FrameRow};
 use crate::services::bucket::Bucket;
 use crate::services::memory::MemObjects;
 use crate::state::file::Content;
-use crate::state::spans::Spans;
+use crate::state::spans::ByteSpans;
 use oncelog_store::StoreError;
 
-const AT: Position = Position { number: 7, writer: 8, lap: 9 };
+const AT: FramePosition = FramePosition { number: 7, writer: 8, lap: 9 };
 
 fn piece(counter: i64, range: std::ops::Range<u64>, object_bytes: u32) -> Piece {
     let (object, length) =
@@ -29,14 +31,14 @@ fn piece(counter: i64, range: std::ops::Range<u64>, object_bytes: u32) -> Piece 
     Piece { at: range.start, length, crc: 4, object, offset: 5, object_bytes }
 }
 
-fn pieces(all: impl IntoIterator<Item = Piece>) -> Spans<Place> {
-    let mut pieces = Spans::default();
-    all.into_iter().for_each(|piece| pieces.put(piece.range(), Place::Piece(piece)));
+fn pieces(all: impl IntoIterator<Item = Piece>) -> ByteSpans<BucketPlace> {
+    let mut pieces = ByteSpans::default();
+    all.into_iter().for_each(|piece| pieces.put(piece.range(), BucketPlace::Piece(piece)));
     pieces
 }
 
-fn retained(wall_ms: i64, is_root: bool) -> Retained {
-    Retained { at: AT, wall_ms, floor: ObjectName { claim: 1, counter: 2, writer: 3 }, is_root }
+fn retained(wall_ms: i64, is_root: bool) -> RetainedCheckpoint {
+    RetainedCheckpoint { at: AT, wall_ms, floor: ObjectName { claim: 1, counter: 2, writer: 3 }, is_root }
 }
 
 fn frame() -> Frame {
@@ -57,7 +59,7 @@ fn frame() -> Frame {
     Frame { format: 1, predecessor: 10, wall_ms: 11, confirmed: 6, entries }
 }
 
-fn file(number: u64, inline: &'static [u8], all: Spans<Place>) -> ListedFile {
+fn file(number: u64, inline: &'static [u8], all: ByteSpans<BucketPlace>) -> ListedFile {
     ListedFile {
         path: format!("t-0/{number}"),
         number,
@@ -68,7 +70,8 @@ fn file(number: u64, inline: &'static [u8], all: Spans<Place>) -> ListedFile {
 }
 
 fn manifest() -> Manifest {
-    let files = vec![file(1, b"small", Spans::default()), file(2, b"", pieces([piece(1, 0..3, 9), piece(2, 3..8, 9)]))];
+    let files =
+        vec![file(1, b"small", ByteSpans::default()), file(2, b"", pieces([piece(1, 0..3, 9), piece(2, 3..8, 9)]))];
     let checkpoints = vec![retained(6, false)];
     let dirs = vec!["t-0".to_owned()];
     let mut manifest = Manifest { format: 1, checkpoints, next_file: 3, dirs, files, ..Manifest::default() };
@@ -94,12 +97,12 @@ fn paged_frame() -> Frame {
 
 fn paged_manifest() -> Manifest {
     let meta_layers = MetaLayers { bytes: 2_048, pages: vec![page(6, 900)] };
-    let mut manifest = Manifest { format: 2, meta: Spans::default(), meta_layers, ..manifest() };
-    Arc::make_mut(&mut manifest.files[1].pieces).put(8..20, Place::Page(piece_page(4, 8..30)));
+    let mut manifest = Manifest { format: 2, meta: ByteSpans::default(), meta_layers, ..manifest() };
+    Arc::make_mut(&mut manifest.files[1].pieces).put(8..20, BucketPlace::Page(piece_page(4, 8..30)));
     manifest
 }
 
-fn decode(bytes: &[u8], at: Position) -> Result<Manifest, StoreError> {
+fn decode(bytes: &[u8], at: FramePosition) -> Result<Manifest, StoreError> {
     Manifest::decode(bytes, at, FORMAT, &|page| panic!("{page:?} is read"))
 }
 
@@ -107,7 +110,7 @@ fn decode(bytes: &[u8], at: Position) -> Result<Manifest, StoreError> {
 #[test]
 fn format_1_stays_readable() {
     let (frame_bytes, manifest_bytes) = (include_bytes!("tests/group-1.bin"), include_bytes!("tests/manifest-1.bin"));
-    assert_eq!(Frame::decode(&Row { at: AT, body: Bytes::from_static(frame_bytes) }, FORMAT).unwrap(), frame());
+    assert_eq!(Frame::decode(&FrameRow { at: AT, body: Bytes::from_static(frame_bytes) }, FORMAT).unwrap(), frame());
     assert_eq!(decode(manifest_bytes, AT).unwrap(), manifest());
     assert_eq!((&*frame().encode(AT).body, &*manifest().encode(AT, &[])), (&frame_bytes[..], &manifest_bytes[..]));
 }
@@ -115,7 +118,10 @@ fn format_1_stays_readable() {
 #[test]
 fn format_2_stays_readable() {
     let (frame_bytes, manifest_bytes) = (include_bytes!("tests/frame-2.bin"), include_bytes!("tests/manifest-2.bin"));
-    assert_eq!(Frame::decode(&Row { at: AT, body: Bytes::from_static(frame_bytes) }, FORMAT).unwrap(), paged_frame());
+    assert_eq!(
+        Frame::decode(&FrameRow { at: AT, body: Bytes::from_static(frame_bytes) }, FORMAT).unwrap(),
+        paged_frame()
+    );
     assert_eq!(decode(manifest_bytes, AT).unwrap(), paged_manifest());
     assert_eq!(&*paged_frame().encode(AT).body, frame_bytes);
     assert_eq!(&*paged_manifest().encode(AT, &[]), manifest_bytes);
@@ -123,7 +129,8 @@ fn format_2_stays_readable() {
 
 #[test]
 fn a_history_that_is_rebuilt_from_an_older_manifest_keeps_a_root() {
-    let checkpoint = |number, is_root| Retained { at: Position { number, ..AT }, ..retained(0, is_root) };
+    let checkpoint =
+        |number, is_root| RetainedCheckpoint { at: FramePosition { number, ..AT }, ..retained(0, is_root) };
     let (old, root, later) = (checkpoint(1, false), checkpoint(LEAP + 1, true), checkpoint(LEAP + 2, false));
     let last = checkpoint(LEAP + 3, false);
     for (listed_before, expected) in
@@ -140,7 +147,7 @@ fn a_history_that_is_rebuilt_from_an_older_manifest_keeps_a_root() {
 
 #[test]
 fn long_runs_of_pieces_and_parts_of_pages_become_pages() {
-    let sizes = crate::Sizes { active_page_pieces: 3, sealed_page_pieces: 2, ..crate::Sizes::REAL };
+    let sizes = crate::ClusterSizes { active_page_pieces: 3, sealed_page_pieces: 2, ..crate::ClusterSizes::REAL };
     // Each character is ten bytes: a piece, a whole page, or a part of one.
     for (layout, is_sealed, expected) in [
         ("pp", false, "[]"),
@@ -150,12 +157,12 @@ fn long_runs_of_pieces_and_parts_of_pages_become_pages() {
         ("WWW", false, "[]"),
         ("WWW", true, "[0..30]"),
     ] {
-        let mut spans = Spans::default();
+        let mut spans = ByteSpans::default();
         for (start, character) in (0..).step_by(10).zip(layout.chars()) {
             let place = match character {
-                'p' => Place::Piece(piece(1, start..start + 10, 10)),
-                'W' => Place::Page(piece_page(4, start..start + 10)),
-                _ => Place::Page(piece_page(4, 0..100)),
+                'p' => BucketPlace::Piece(piece(1, start..start + 10, 10)),
+                'W' => BucketPlace::Page(piece_page(4, start..start + 10)),
+                _ => BucketPlace::Page(piece_page(4, 0..100)),
             };
             spans.put(start..start + 10, place);
         }
@@ -167,10 +174,10 @@ fn long_runs_of_pieces_and_parts_of_pages_become_pages() {
 #[test]
 fn a_flipped_bit_a_cut_and_another_position_are_damage() {
     let decodes = |body: &[u8], at| {
-        Frame::decode(&Row { at, body: Bytes::copy_from_slice(body) }, FORMAT).is_ok() || decode(body, at).is_ok()
+        Frame::decode(&FrameRow { at, body: Bytes::copy_from_slice(body) }, FORMAT).is_ok() || decode(body, at).is_ok()
     };
     for whole in [frame().encode(AT).body, manifest().encode(AT, &[]), paged_manifest().encode(AT, &[])] {
-        assert!(decodes(&whole, AT) && !decodes(&whole, Position { lap: 0, ..AT }));
+        assert!(decodes(&whole, AT) && !decodes(&whole, FramePosition { lap: 0, ..AT }));
         for at in 0..whole.len() {
             let mut flipped = whole.to_vec();
             flipped.iter_mut().skip(at).take(1).for_each(|byte| *byte ^= 1 << (at % 8));
@@ -182,15 +189,15 @@ fn a_flipped_bit_a_cut_and_another_position_are_damage() {
 #[test]
 fn a_newer_format_is_named() {
     let claim = Frame { entries: vec![Entry::Claim { node: 1, format: u8::MAX }], ..frame() }.encode(AT);
-    for row in [claim, Row { at: AT, body: seal(Writer::versioned(u8::MAX), AT) }] {
+    for row in [claim, FrameRow { at: AT, body: seal(RowWriter::versioned(u8::MAX), AT) }] {
         assert!(Frame::decode(&row, FORMAT).unwrap_err().to_string().ends_with("start a newer release"));
     }
 }
 
 #[test]
 fn a_span_replaces_what_it_overlaps() {
-    let mut spans = Spans::default();
-    let listed = |spans: &Spans<char>| {
+    let mut spans = ByteSpans::default();
+    let listed = |spans: &ByteSpans<char>| {
         spans.all().iter().map(|span| format!("{}{:?} ", span.value, span.range)).collect::<String>()
     };
     for (range, value, expected) in [
@@ -208,7 +215,8 @@ fn a_span_replaces_what_it_overlaps() {
     assert_eq!((listed(&spans).as_str(), spans.gaps(&(1..13))), ("a0..2 d4..12 ", vec![2..4, 12..13]));
 }
 
-const SMALL: crate::Sizes = crate::Sizes { object_bytes: 700, tolerated_waste_bytes: 1, ..crate::Sizes::REAL };
+const SMALL: crate::ClusterSizes =
+    crate::ClusterSizes { object_bytes: 700, tolerated_waste_bytes: 1, ..crate::ClusterSizes::REAL };
 
 #[test]
 fn small_cached_pieces_are_uploaded_again_with_the_new_bytes() {
@@ -276,7 +284,10 @@ fn checkpoints_thin_out_with_age() {
 #[test]
 fn the_base_of_a_tail_stays_while_its_deletion_is_within_the_history() {
     let thinned = |history: i64, list: &[i64], tails: &[(i64, i64)]| {
-        let at = |minute: &i64| Retained { at: Position { number: *minute, ..AT }, ..retained(minute * 60_000, false) };
+        let at = |minute: &i64| RetainedCheckpoint {
+            at: FramePosition { number: *minute, ..AT },
+            ..retained(minute * 60_000, false)
+        };
         let mut kept = list.iter().map(at).collect();
         retain(&mut kept, history * 60_000, &tails.iter().map(|(base, minute)| (*base, minute * 60_000)).collect());
         kept.iter().map(|checkpoint| checkpoint.at.number).collect::<Vec<i64>>()

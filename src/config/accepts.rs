@@ -4,7 +4,7 @@ use figment::value::Value;
 
 use super::sources::{Entry, unquoted};
 use super::syntax::Syntax;
-use super::{ConfigError, Endpoint, HostPort, Ratio, console, declared, units};
+use super::{CollectorEndpoint, ConfigError, HostPort, Ratio, console, declared, units};
 
 /// The valid values of a setting. This also determines how text from a variable or flag is parsed.
 #[derive(Debug, Clone, Copy)]
@@ -124,7 +124,7 @@ impl Accepts {
             Self::Advertised | Self::Directory => text(&|text| !text.is_empty()),
             Self::Level => text(&is_level),
             // A malformed URL is not quoted, because nothing shows which part of it is the password.
-            Self::Endpoint if !text(&|text| Endpoint::read(text).is_some()) => {
+            Self::Endpoint if !text(&|text| CollectorEndpoint::read(text).is_some()) => {
                 return Err(wrong("it is not such a URL".to_owned()));
             }
             Self::Endpoint => true,

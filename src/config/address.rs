@@ -56,14 +56,14 @@ impl FromStr for HostPort {
 
 /// The address that a listener advertises to its clients. The host is never empty or a wildcard.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Advertised {
+pub struct AdvertisedAddress {
     /// A name, or an address without brackets.
     pub host: String,
     /// `None` advertises the bound port.
     pub port: Option<u16>,
 }
 
-impl Advertised {
+impl AdvertisedAddress {
     /// Returns the complete address for a listener that is bound to `bound_port`.
     pub fn at(&self, bound_port: u16) -> HostPort {
         HostPort::new(&self.host, self.port.unwrap_or(bound_port))

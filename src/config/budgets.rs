@@ -2,7 +2,7 @@
 
 use super::ConfigError;
 use super::memory::AvailableMemory;
-use super::sources::Origin;
+use super::sources::ValueOrigin;
 use super::table::range;
 use super::values::Values;
 
@@ -44,7 +44,7 @@ pub(super) fn derive(
     let total = match (values.get::<i64>(LIMIT_KEY)?, available) {
         (0, None) => return Ok(()),
         (0, Some(available)) => {
-            values.adjust(LIMIT_KEY, available.bytes, Origin::Detected(available.source));
+            values.adjust(LIMIT_KEY, available.bytes, ValueOrigin::Detected(available.source));
             available.bytes
         }
         (set, Some(available)) if set > available.bytes => {
@@ -61,7 +61,7 @@ pub(super) fn derive(
     for (key, share) in shares.chain(COUNTS.iter().map(|(key, bytes)| (*key, total / bytes))) {
         let share = share.max(*range(key).start());
         if values.given(key).is_none() && values.get::<i64>(key)? > share {
-            values.adjust(key, share, Origin::Share);
+            values.adjust(key, share, ValueOrigin::Share);
         }
     }
     let message: i64 = values.get("topics.max_message_bytes")?;

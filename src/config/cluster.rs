@@ -7,7 +7,7 @@ use oncelog_engine::SortedMap;
 use super::sources::Environment;
 use super::values::Values;
 use super::{
-    Advertised, Config, ConfigError, ConsoleBind, Durability, HostPort, ListenerName, Secret, address, syntax,
+    AdvertisedAddress, Config, ConfigError, ConsoleBind, Durability, HostPort, ListenerName, Secret, address, syntax,
 };
 
 /// The variables of the process that the clients of the database and the bucket read. They may hold secrets.
@@ -109,7 +109,7 @@ pub(super) fn resolve_tunnel(
 ) -> Result<(), ConfigError> {
     let bind = values.get::<Option<HostPort>>("cluster.bind")?.unwrap_or_else(|| default_bind(config));
     let host = if bind.local() == bind { &bind.host } else { &environment.hostname };
-    let automatic = Advertised { host: host.clone(), port: None };
+    let automatic = AdvertisedAddress { host: host.clone(), port: None };
     config.cluster.advertised = match values.get::<Option<String>>("cluster.advertised")? {
         Some(template) => automatic.or(&template, environment).map_err(|why| {
             ConfigError(format!(

@@ -3,7 +3,7 @@
 use figment::value::Value;
 
 use super::values::Values;
-use super::{HostPort, Origin};
+use super::{HostPort, ValueOrigin};
 
 /// The value of `console.bind` that switches the console off.
 pub(super) const OFF: &str = "off";
@@ -23,7 +23,9 @@ pub enum ConsoleBind {
 /// Makes the address required if the user chose it, and not the image.
 pub(super) fn require_chosen_port(bind: &mut ConsoleBind, values: &Values) {
     let origin = values.entry("console.bind").map(|entry| &entry.origin);
-    if let (ConsoleBind::IfFree(at), Some(Origin::File(_) | Origin::Env(_) | Origin::Flag(_))) = (&*bind, origin) {
+    if let (ConsoleBind::IfFree(at), Some(ValueOrigin::File(_) | ValueOrigin::Env(_) | ValueOrigin::Flag(_))) =
+        (&*bind, origin)
+    {
         *bind = ConsoleBind::Required(at.clone());
     }
 }

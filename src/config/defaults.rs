@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use oncelog_engine::SortedSet;
 
-use super::sources::{Entry, Environment, Origin, SourceEntries, entry, from_toml};
+use super::sources::{Entry, Environment, SourceEntries, ValueOrigin, entry, from_toml};
 use super::{ConfigError, HostPort, listeners, volumes};
 
 pub(super) const VARIABLE: &str = "ONCELOG_DEFAULTS";
@@ -24,12 +24,12 @@ pub(super) fn file(environment: &Environment) -> Option<PathBuf> {
 
 /// Returns the built-in listener, followed by the entries of the defaults file if there is one.
 pub(super) fn load(environment: &Environment) -> Result<Vec<Entry>, ConfigError> {
-    let mut entries = vec![entry(EXTERNAL_BIND, "127.0.0.1:9092", Origin::Default)?];
+    let mut entries = vec![entry(EXTERNAL_BIND, "127.0.0.1:9092", ValueOrigin::Default)?];
     if let Some(path) = file(environment) {
         let text = std::fs::read_to_string(environment.dir.join(&path)).map_err(|error| {
             ConfigError(format!("cannot read the file of defaults {} ({VARIABLE}): {error}", path.display()))
         })?;
-        entries.extend(from_toml(&path, &text, &Origin::Defaults(path.clone()))?);
+        entries.extend(from_toml(&path, &text, &ValueOrigin::Defaults(path.clone()))?);
     }
     Ok(entries)
 }
@@ -52,11 +52,11 @@ pub(super) fn yield_to_user(sources: &mut SourceEntries, environment: &Environme
 fn published(entries: &[Entry], taken: &SortedSet<u16>) -> Vec<Entry> {
     let last = |key: &str| entries.iter().rfind(|entry| entry.key == key);
     let guessed = |entry: &&Entry| {
-        matches!(&entry.origin, Origin::Env(name) if name.ends_with(ADVERTISED))
-            || matches!(&entry.origin, Origin::Property { name, .. } if name == "advertised.listeners")
+        matches!(&entry.origin, ValueOrigin::Env(name) if name.ends_with(ADVERTISED))
+            || matches!(&entry.origin, ValueOrigin::Property { name, .. } if name == "advertised.listeners")
     };
     let default =
-        entries.iter().find(|entry| entry.key == EXTERNAL_BIND && matches!(entry.origin, Origin::Defaults(_)));
+        entries.iter().find(|entry| entry.key == EXTERNAL_BIND && matches!(entry.origin, ValueOrigin::Defaults(_)));
     let advertised = last(EXTERNAL_BIND).filter(guessed).and(last("listeners.external.advertised"));
     let (Some(default), Some(advertised)) =
         (default.filter(|default| port(default).is_some_and(|port| !taken.contains(&port))), advertised)
@@ -117,12 +117,12 @@ fn listener(entry: &Entry) -> Option<&str> {
 }
 
 fn is_default(entry: &Entry) -> bool {
-    matches!(entry.origin, Origin::Default | Origin::Defaults(_))
+    matches!(entry.origin, ValueOrigin::Default | ValueOrigin::Defaults(_))
 }
 
 /// Whether a source gives the complete list of listeners. An `ONCELOG_…` variable or a flag changes only one setting.
-fn is_list(origin: &Origin) -> bool {
-    matches!(origin, Origin::File(_)) || origin.is_kafka_property()
+fn is_list(origin: &ValueOrigin) -> bool {
+    matches!(origin, ValueOrigin::File(_)) || origin.is_kafka_property()
 }
 
 /// Uses a volume mounted at one of Kafka's data paths, unless the user set `data_dir` or the default one has data.

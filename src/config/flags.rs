@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Flags {
+pub struct ConfigFlags {
     /// The file to read instead of `oncelog.toml`; it must exist.
     pub config: Option<PathBuf>,
     /// The key, the value and the flag's text for each override, in command-line order.
@@ -14,7 +14,7 @@ pub struct Flags {
 }
 
 /// Leaves the values out, because some are secrets.
-impl fmt::Debug for Flags {
+impl fmt::Debug for ConfigFlags {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let keys: Vec<_> = self.set.iter().map(|(key, ..)| key).collect();
         f.debug_struct("Flags").field("config", &self.config).field("set", &keys).finish()

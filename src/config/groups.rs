@@ -1,7 +1,7 @@
 //! The settings of groups, as the engine takes them.
 
-use oncelog_engine::group::consumer::{Assignor, ConsumerPolicy, Migration};
-use oncelog_engine::group::{Bound, GroupConfig, GroupTuning, GroupType, StreamsTuning};
+use oncelog_engine::group::consumer::{ConsumerAssignor, ConsumerPolicy, ProtocolMigration};
+use oncelog_engine::group::{ConfigBound, GroupConfig, GroupTuning, GroupType, StreamsTuning};
 
 use super::{Groups, MigrationPolicy};
 
@@ -41,59 +41,59 @@ impl Groups {
 
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
         let empty = self.bounds().into_iter().filter(|bound| bound.min > bound.max);
-        empty.map(|Bound { key, min, max }| {
+        empty.map(|ConfigBound { key, min, max }| {
             format!("no group can set {key}: its minimum {min} is above its maximum {max}")
         })
     }
 
-    fn bounds(&self) -> [Bound; 10] {
+    fn bounds(&self) -> [ConfigBound; 10] {
         [
-            Bound {
+            ConfigBound {
                 key: "consumer.session.timeout.ms",
                 min: self.consumer_min_session_timeout_ms,
                 max: self.consumer_max_session_timeout_ms,
             },
-            Bound {
+            ConfigBound {
                 key: "consumer.heartbeat.interval.ms",
                 min: self.consumer_min_heartbeat_interval_ms,
                 max: self.consumer_max_heartbeat_interval_ms,
             },
-            Bound {
+            ConfigBound {
                 key: "share.session.timeout.ms",
                 min: self.share_min_session_timeout_ms,
                 max: self.share_max_session_timeout_ms,
             },
-            Bound {
+            ConfigBound {
                 key: "share.heartbeat.interval.ms",
                 min: self.share_min_heartbeat_interval_ms,
                 max: self.share_max_heartbeat_interval_ms,
             },
-            Bound {
+            ConfigBound {
                 key: "share.record.lock.duration.ms",
                 min: self.share_min_record_lock_duration_ms,
                 max: self.share_max_record_lock_duration_ms,
             },
-            Bound {
+            ConfigBound {
                 key: "share.delivery.count.limit",
                 min: self.share_min_delivery_count_limit,
                 max: self.share_max_delivery_count_limit,
             },
-            Bound {
+            ConfigBound {
                 key: "share.partition.max.record.locks",
                 min: self.share_min_partition_max_record_locks,
                 max: self.share_max_partition_max_record_locks,
             },
-            Bound {
+            ConfigBound {
                 key: "streams.session.timeout.ms",
                 min: self.streams_min_session_timeout_ms,
                 max: self.streams_max_session_timeout_ms,
             },
-            Bound {
+            ConfigBound {
                 key: "streams.heartbeat.interval.ms",
                 min: self.streams_min_heartbeat_interval_ms,
                 max: self.streams_max_heartbeat_interval_ms,
             },
-            Bound { key: "streams.num.standby.replicas", min: 0, max: self.streams_max_standby_replicas },
+            ConfigBound { key: "streams.num.standby.replicas", min: 0, max: self.streams_max_standby_replicas },
         ]
     }
 
@@ -104,15 +104,15 @@ impl Groups {
 
     /// An empty list of assignors counts as the default.
     pub fn policy(&self) -> ConsumerPolicy {
-        let first = self.consumer_assignors.first().and_then(|name| Assignor::named(name));
+        let first = self.consumer_assignors.first().and_then(|name| ConsumerAssignor::named(name));
         ConsumerPolicy {
             assignor: first.unwrap_or_default(),
             has_no_other_assignor: self.consumer_assignors.len() == 1,
             migration: match self.consumer_migration_policy {
-                MigrationPolicy::Bidirectional => Migration::Bidirectional,
-                MigrationPolicy::Upgrade => Migration::Upgrade,
-                MigrationPolicy::Downgrade => Migration::Downgrade,
-                MigrationPolicy::Disabled => Migration::Disabled,
+                MigrationPolicy::Bidirectional => ProtocolMigration::Bidirectional,
+                MigrationPolicy::Upgrade => ProtocolMigration::Upgrade,
+                MigrationPolicy::Downgrade => ProtocolMigration::Downgrade,
+                MigrationPolicy::Disabled => ProtocolMigration::Disabled,
             },
         }
     }

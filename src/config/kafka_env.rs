@@ -6,7 +6,7 @@ use super::accepts::Accepts;
 use super::kafka_names::{ALIASES, Unit, is_known, properties};
 use super::kafka_scopes::Scoped;
 use super::kafka_security::{self, RequestedSecurity};
-use super::sources::{Origin, SourceEntries, entry, unquoted};
+use super::sources::{SourceEntries, ValueOrigin, entry, unquoted};
 use super::table::find;
 use super::{ConfigError, kafka_file, kafka_listeners, kafka_nodes};
 
@@ -19,7 +19,7 @@ pub(super) struct Given {
     /// What messages call it.
     pub(super) name: String,
     pub(super) value: String,
-    pub(super) origin: Origin,
+    pub(super) origin: ValueOrigin,
 }
 
 impl Given {
@@ -47,7 +47,7 @@ const RETENTION_KEYS: &[&str] = &[
 pub(super) struct Variable<'a> {
     pub(super) name: &'a str,
     pub(super) value: &'a str,
-    pub(super) origin: &'a Origin,
+    pub(super) origin: &'a ValueOrigin,
 }
 
 /// Lays the variables over the properties of the file, as Kafka's image does.
@@ -60,7 +60,7 @@ pub(super) fn merge(mut vars: Vars, environment: &SortedMap<String, String>) -> 
     vars.retain(|name, given| is_set(name, &given.value) || name.ends_with("_LOG_CLEANUP_POLICY"));
     for (name, value) in environment {
         if name.starts_with("KAFKA_") && is_set(name, value) {
-            let origin = Origin::Env(name.clone());
+            let origin = ValueOrigin::Env(name.clone());
             vars.insert(name.clone(), Given { name: name.clone(), value: value.clone(), origin });
         }
     }
@@ -231,7 +231,7 @@ fn warn_ignored(given: &SortedMap<String, Variable<'_>>, sources: &mut SourceEnt
         if is_known(property) {
             continue;
         }
-        if let Origin::Property { path, line, name } = variable.origin {
+        if let ValueOrigin::Property { path, line, name } = variable.origin {
             if !kafka_listeners::is_listener_variable(&kafka_file::variable_of(name)) {
                 in_files.entry(path).or_default().push(format!("{name} (line {line})"));
             }

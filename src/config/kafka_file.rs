@@ -7,7 +7,7 @@ use super::ConfigError;
 use super::java_properties::{self, Pair};
 use super::kafka_env::{Given, Vars};
 use super::kafka_names::{is_known, is_setting};
-use super::sources::{Origin, SourceEntries, unquoted};
+use super::sources::{SourceEntries, ValueOrigin, unquoted};
 use super::table::{find, variable};
 
 /// Where the images of Apache and Bitnami, and Confluent's packages, read the file.
@@ -51,7 +51,7 @@ pub(super) fn read(path: &Path, text: &str) -> Result<Vars, ConfigError> {
             return Err(ConfigError(format!("{label} has no effect in Kafka: remove it, or write {plain}")));
         }
         let key = variable_of(&name);
-        let origin = Origin::Property { path: path.to_owned(), line, name };
+        let origin = ValueOrigin::Property { path: path.to_owned(), line, name };
         vars.insert(key, Given { name: label, value: value.trim().to_owned(), origin });
     }
     Ok(vars)
@@ -65,7 +65,7 @@ pub(super) fn variable_of(property: &str) -> String {
 /// Marks the entries as invalid whose text would be accepted, but cannot be what its author meant.
 pub(super) fn refuse_misleading(vars: &Vars, sources: &mut SourceEntries) {
     for given in vars.values() {
-        let Origin::Property { name, .. } = &given.origin else { continue };
+        let ValueOrigin::Property { name, .. } = &given.origin else { continue };
         let Some(why) = objection(name, unquoted(&given.value)) else { continue };
         sources.invalid.retain(|(entry, _)| entry.origin != given.origin);
         for entry in sources.entries.iter().filter(|entry| entry.origin == given.origin) {

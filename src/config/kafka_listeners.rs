@@ -5,9 +5,9 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use super::kafka_env::{Given, Vars};
 use super::listeners::sounds_secure;
-use super::sources::{Entry, Origin, entry, unquoted};
+use super::sources::{Entry, ValueOrigin, entry, unquoted};
 use super::syntax::Syntax;
-use super::{ConfigError, HostPort, Protocol};
+use super::{ConfigError, HostPort, SecurityProtocol};
 
 const LISTENERS: &str = "LISTENERS";
 const ADVERTISED: &str = "ADVERTISED_LISTENERS";
@@ -59,7 +59,7 @@ impl Endpoint<'_> {
 /// The endpoints for clients that one variable lists.
 struct List<'a> {
     variable: String,
-    origin: Origin,
+    origin: ValueOrigin,
     endpoints: Vec<Endpoint<'a>>,
 }
 
@@ -97,7 +97,7 @@ pub(super) fn entries(vars: &Vars) -> Result<Vec<Entry>, ConfigError> {
         let bind = HostPort::new(host, endpoint.port).to_string();
         entries.push(entry(&format!("listeners.{ours}.bind"), &bind, list.origin.clone())?);
         let protocol = protocols.of(&list.variable, endpoint.name)?;
-        if protocol != Protocol::Plaintext {
+        if protocol != SecurityProtocol::Plaintext {
             let origin = list.origin.clone();
             entries.push(entry(&format!("listeners.{ours}.protocol"), protocol.as_str(), origin)?);
         }
@@ -191,7 +191,7 @@ fn check_distinct(list: &List<'_>, from_advertised: bool) -> Result<(), ConfigEr
 
 fn read<'a>(vars: &'a Vars, property: &str, protocols: &Protocols<'_>) -> Result<List<'a>, ConfigError> {
     let Some((Given { name: variable, origin, .. }, list)) = variable(vars, property) else {
-        return Ok(List { variable: format!("KAFKA_{property}"), origin: Origin::Default, endpoints: Vec::new() });
+        return Ok(List { variable: format!("KAFKA_{property}"), origin: ValueOrigin::Default, endpoints: Vec::new() });
     };
     let controllers = self::variable(vars, CONTROLLERS).map_or("CONTROLLER", |(_, names)| names);
     let mut endpoints = Vec::new();
@@ -241,17 +241,17 @@ impl<'a> Protocols<'a> {
     }
 
     /// Returns a listener's protocol. An ambiguous listener is rejected rather than opened as plaintext.
-    fn of(&self, variable: &str, name: &str) -> Result<Protocol, ConfigError> {
+    fn of(&self, variable: &str, name: &str) -> Result<SecurityProtocol, ConfigError> {
         let mut mapped = self.map.iter().flatten().filter(|(mapped, _)| mapped.eq_ignore_ascii_case(name));
         if let Some((_, protocol)) = mapped.next() {
             let asks = format!("{} asks for {protocol} on {name}", self.variable);
             if let Some((_, other)) = mapped.find(|(_, other)| !other.eq_ignore_ascii_case(protocol)) {
                 return Err(ConfigError(format!("{asks}, and for {other} too: keep one of them")));
             }
-            return Protocol::read(protocol)
+            return SecurityProtocol::read(protocol)
                 .ok_or_else(|| ConfigError(format!("{asks}: write {}", Syntax::Protocol.expected())));
         }
-        if let Some(protocol) = Protocol::read(name) {
+        if let Some(protocol) = SecurityProtocol::read(name) {
             return Ok(protocol);
         }
         // Any other name needs its protocol once there is a map, as in Kafka.
@@ -262,7 +262,7 @@ impl<'a> Protocols<'a> {
                  neither encryption nor passwords"
             )));
         }
-        Ok(Protocol::Plaintext)
+        Ok(SecurityProtocol::Plaintext)
     }
 }
 

@@ -103,7 +103,7 @@ fn is_ignored(property: &str) -> bool {
 
 /// A setting's effective value under its Kafka name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Property {
+pub struct KafkaProperty {
     pub name: &'static str,
     pub value: String,
     /// Whether the value was configured rather than built in.
@@ -116,7 +116,7 @@ fn text(value: &Value) -> String {
 
 impl Config {
     /// Returns the settings that DescribeConfigs reports.
-    pub fn properties(&self) -> Vec<Property> {
+    pub fn properties(&self) -> Vec<KafkaProperty> {
         let builtin = Self::builtin();
         let one = |(name, key): (&'static str, &'static str)| {
             let value = text(&self.property(name)?);
@@ -125,7 +125,7 @@ impl Config {
             let is_lower = matches!((value.parse::<i64>(), before.parse::<i64>()), (Ok(now), Ok(then)) if now < then);
             let lowered = is_lower && budgets::is_derived(key);
             let set = self.given.contains(key) || (!lowered && before != value);
-            Some(Property { name, value, set })
+            Some(KafkaProperty { name, value, set })
         };
         properties().into_iter().filter_map(one).collect()
     }

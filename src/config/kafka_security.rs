@@ -8,7 +8,7 @@ use super::kafka_scopes::{Scoped, key_in};
 use super::security::TLS_VERSIONS;
 use super::sources::{Entry, SourceEntries, unquoted};
 use super::table::find;
-use super::{ConfigError, Protocol, kafka_stores, kafka_users, listeners};
+use super::{ConfigError, SecurityProtocol, kafka_stores, kafka_users, listeners};
 
 /// Properties and the settings that they become.
 pub(super) const PROPERTIES: &[(&str, &str)] = &[
@@ -37,7 +37,7 @@ const AUTHORIZERS: &[&str] =
 /// The security that the configuration requests, not counting these variables.
 pub(super) struct RequestedSecurity {
     /// The secure protocols, by the key of their setting.
-    protocols: Vec<(String, Protocol)>,
+    protocols: Vec<(String, SecurityProtocol)>,
     /// The settings that are set to anything but `false`.
     keys: SortedSet<String>,
 }
@@ -56,13 +56,13 @@ impl RequestedSecurity {
     }
 
     /// Whether this listener, or without one any listener, has such a protocol.
-    fn has(&self, listener: Option<&str>, is_wanted: fn(Protocol) -> bool) -> bool {
+    fn has(&self, listener: Option<&str>, is_wanted: fn(SecurityProtocol) -> bool) -> bool {
         let is_meant = |key: &str| listener.is_none() || key == key_in(listener, "protocol");
         self.protocols.iter().any(|(key, protocol)| is_meant(key) && is_wanted(*protocol))
     }
 
     pub(super) fn has_tls(&self, listener: Option<&str>) -> bool {
-        self.has(listener, Protocol::has_tls)
+        self.has(listener, SecurityProtocol::has_tls)
     }
 
     pub(super) fn has_any(&self, endings: &[&str]) -> bool {
@@ -111,7 +111,7 @@ pub(super) fn add(
     for listener in [None].into_iter().chain(listeners.iter().map(|name| Some(name.as_str()))) {
         for (known, key) in PROPERTIES {
             let is_unused = key.starts_with("tls.") && !security.has_tls(listener)
-                || key.starts_with("sasl.") && !security.has(listener, Protocol::has_sasl);
+                || key.starts_with("sasl.") && !security.has(listener, SecurityProtocol::has_sasl);
             // These would only restrict the HTTP ports, which Kafka does not have.
             let is_general = listener.is_none() && !["tls.cipher_suites", "tls.versions"].contains(key);
             if let Some(variable) = (is_general || !is_unused).then(|| scoped.take(listener, known)).flatten() {
@@ -121,9 +121,9 @@ pub(super) fn add(
         kafka_stores::add(scoped, listener, security, sources)?;
     }
     // Users of our own settings have replaced these, and none may come back unnoticed.
-    if security.has(None, Protocol::has_sasl) && !security.has_any(&["users", "users_file"]) {
+    if security.has(None, SecurityProtocol::has_sasl) && !security.has_any(&["users", "users_file"]) {
         let with_sasl =
-            listeners.iter().map(String::as_str).filter(|name| security.has(Some(name), Protocol::has_sasl));
+            listeners.iter().map(String::as_str).filter(|name| security.has(Some(name), SecurityProtocol::has_sasl));
         kafka_users::add(scoped, &with_sasl.collect::<Vec<_>>(), sources)?;
     }
     Ok(())

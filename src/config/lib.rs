@@ -78,25 +78,27 @@ use std::sync::LazyLock;
 
 pub use accepts::is_level;
 pub use acls::DeclaredAcl;
-pub use address::{Advertised, HostPort};
+pub use address::{AdvertisedAddress, HostPort};
 pub use build_facts::BuildFacts;
 pub use cluster::ServiceVariables;
 pub use console::ConsoleBind;
 pub use declared::DeclaredTopic;
 pub use encoding::DecodedText;
-pub use flags::Flags;
-pub use kafka_names::Property;
-pub use lifetimes::Lifetimes;
-pub use listeners::{Listener, ListenerName, Listeners};
+pub use flags::ConfigFlags;
+pub use kafka_names::KafkaProperty;
+pub use lifetimes::LifetimeSettings;
+pub use listeners::{ListenerConfig, ListenerConfigs, ListenerName};
 pub use memory::{AvailableMemory, MemorySource};
 pub use registry::SchemaRegistry;
 pub use secret::{Secret, hide_url_secrets};
-pub use security::{CERTS_DIR, Jwks, KeyPairFiles, Mechanism, OAuth, Protocol, Source, Store, Tls};
+pub use security::{
+    CERTS_DIR, JwksLocation, KeyPairFiles, KeyStore, Mechanism, OAuthConfig, PemSource, SecurityProtocol, TlsConfig,
+};
 pub use settings::*;
-pub use sources::{Environment, Origin};
+pub use sources::{Environment, ValueOrigin};
 pub use syntax::certificate_host;
 pub use temporary::UNDER_RUN;
-pub use traces::{Endpoint, Ratio};
+pub use traces::{CollectorEndpoint, Ratio};
 pub use transactions::PrefixTimeout;
 pub use users::DeclaredUser;
 
@@ -121,7 +123,7 @@ pub struct EffectiveSetting {
     pub key: String,
     /// Empty if the setting has no value.
     pub value: String,
-    pub origin: Origin,
+    pub origin: ValueOrigin,
     pub description: &'static str,
 }
 
@@ -141,7 +143,7 @@ impl Config {
     }
 
     /// Reads, merges and validates all sources, and stops at the first error.
-    pub fn load(flags: &Flags, environment: &Environment) -> Result<LoadedConfig, ConfigError> {
+    pub fn load(flags: &ConfigFlags, environment: &Environment) -> Result<LoadedConfig, ConfigError> {
         let mut loaded = load::load(flags, environment).map_err(|error| ConfigError(hide_url_secrets(&error.0)))?;
         for text in loaded.notes.iter_mut().chain(loaded.values.iter_mut().map(|setting| &mut setting.value)) {
             *text = hide_url_secrets(text);
@@ -150,7 +152,10 @@ impl Config {
     }
 
     /// Reads only the settings of the schema registry, so a client needs none of the broker's files.
-    pub fn schema_registry(flags: &Flags, environment: &Environment) -> Result<Option<SchemaRegistry>, ConfigError> {
+    pub fn schema_registry(
+        flags: &ConfigFlags,
+        environment: &Environment,
+    ) -> Result<Option<SchemaRegistry>, ConfigError> {
         registry::load(flags, environment)
     }
 
@@ -161,14 +166,14 @@ impl Config {
             let listener = self.listener(name)?;
             let advertised = listener.advertised.at(*port);
             let at = HostPort::new(&listener.bind.host, *port);
-            let secure = Some(listener.protocol()).filter(|protocol| *protocol != Protocol::Plaintext);
+            let secure = Some(listener.protocol()).filter(|protocol| *protocol != SecurityProtocol::Plaintext);
             let needs = secure.map(|protocol| format!(" and needs {}", protocol.as_str())).unwrap_or_default();
             Some(format!("listener {at} ({}) advertises {advertised}{needs}", name.as_str()))
         };
         bound.iter().filter_map(line).collect()
     }
 
-    pub fn listener(&self, name: &ListenerName) -> Option<&Listener> {
+    pub fn listener(&self, name: &ListenerName) -> Option<&ListenerConfig> {
         self.listeners.get(name)
     }
 }

@@ -1,6 +1,6 @@
 //! Keeps limits that depend on each other consistent.
 
-use super::sources::Origin;
+use super::sources::ValueOrigin;
 use super::table::range;
 use super::values::Values;
 use super::{ConfigError, Net};
@@ -44,7 +44,7 @@ pub(super) fn reconcile(values: &mut Values, notes: &mut Vec<String>) -> Result<
                 (lower, high)
             }
         };
-        values.adjust(key, number, Origin::Default);
+        values.adjust(key, number, ValueOrigin::Default);
     }
     Ok(())
 }

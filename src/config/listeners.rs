@@ -4,26 +4,26 @@ use std::sync::Arc;
 
 use oncelog_engine::{SortedMap, SortedSet};
 
-use super::address::{Advertised, HostPort};
-use super::sources::{Entry, Environment, Origin};
+use super::address::{AdvertisedAddress, HostPort};
+use super::sources::{Entry, Environment, ValueOrigin};
 use super::values::Values;
-use super::{Config, ConfigError, ConsoleBind, Mechanism, OAuth, Protocol, Tls, nearest};
+use super::{Config, ConfigError, ConsoleBind, Mechanism, OAuthConfig, SecurityProtocol, TlsConfig, nearest};
 
 /// The listeners that are open, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Listeners(SortedMap<ListenerName, Listener>);
+pub struct ListenerConfigs(SortedMap<ListenerName, ListenerConfig>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Listener {
+pub struct ListenerConfig {
     /// Port 0 selects any free port.
     pub bind: HostPort,
-    pub advertised: Advertised,
+    pub advertised: AdvertisedAddress,
     /// Set if connections are encrypted.
-    pub tls: Option<Tls>,
+    pub tls: Option<TlsConfig>,
     /// The SASL mechanisms that it offers; empty if it does not use SASL.
     pub mechanisms: Vec<Mechanism>,
     /// This and the following are set only if the listener overrides the general setting.
-    pub oauth: Option<OAuth>,
+    pub oauth: Option<OAuthConfig>,
     pub max_reauth_ms: Option<i64>,
     /// It applies in addition to `net.max_connections`.
     pub max_connections: Option<usize>,
@@ -31,14 +31,14 @@ pub struct Listener {
     pub max_connections_per_second: Option<i64>,
 }
 
-impl Listener {
+impl ListenerConfig {
     /// The `security.protocol` that its clients need.
-    pub fn protocol(&self) -> Protocol {
+    pub fn protocol(&self) -> SecurityProtocol {
         match (&self.tls, self.mechanisms.as_slice()) {
-            (None, []) => Protocol::Plaintext,
-            (Some(_), []) => Protocol::Ssl,
-            (None, _) => Protocol::SaslPlaintext,
-            (Some(_), _) => Protocol::SaslSsl,
+            (None, []) => SecurityProtocol::Plaintext,
+            (Some(_), []) => SecurityProtocol::Ssl,
+            (None, _) => SecurityProtocol::SaslPlaintext,
+            (Some(_), _) => SecurityProtocol::SaslSsl,
         }
     }
 }
@@ -81,29 +81,29 @@ impl AsRef<str> for ListenerName {
     }
 }
 
-impl Listeners {
+impl ListenerConfigs {
     /// Iterates over `external`, `internal`, and then the other listeners by name.
-    pub fn iter(&self) -> impl Iterator<Item = (&ListenerName, &Listener)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&ListenerName, &ListenerConfig)> {
         self.0.iter()
     }
 
-    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (&ListenerName, &mut Listener)> {
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (&ListenerName, &mut ListenerConfig)> {
         self.0.iter_mut()
     }
 
-    pub fn get(&self, name: &ListenerName) -> Option<&Listener> {
+    pub fn get(&self, name: &ListenerName) -> Option<&ListenerConfig> {
         self.0.get(name)
     }
 
     /// Returns the listener, first adding it on a free loopback port if it does not exist.
-    pub fn open(&mut self, name: ListenerName) -> &mut Listener {
-        self.0.entry(name).or_insert_with(|| Listener {
+    pub fn open(&mut self, name: ListenerName) -> &mut ListenerConfig {
+        self.0.entry(name).or_insert_with(|| ListenerConfig {
             oauth: None,
             max_reauth_ms: None,
             max_connections: None,
             max_connections_per_second: None,
             bind: HostPort::new("127.0.0.1", 0),
-            advertised: Advertised { host: "localhost".to_owned(), port: None },
+            advertised: AdvertisedAddress { host: "localhost".to_owned(), port: None },
             tls: None,
             mechanisms: Vec::new(),
         })
@@ -116,9 +116,9 @@ pub(super) fn parts(key: &str) -> Option<(&str, &str)> {
 }
 
 /// The protocol that an entry gives a listener, unless that is PLAINTEXT.
-pub(super) fn secure_protocol(entry: &Entry) -> Option<Protocol> {
+pub(super) fn secure_protocol(entry: &Entry) -> Option<SecurityProtocol> {
     parts(&entry.key).filter(|(_, field)| *field == "protocol")?;
-    Protocol::read(entry.value.as_str()?).filter(|protocol| *protocol != Protocol::Plaintext)
+    SecurityProtocol::read(entry.value.as_str()?).filter(|protocol| *protocol != SecurityProtocol::Plaintext)
 }
 
 /// Whether a name such as `SSL_HOST` suggests TLS or SASL. Kafka rejects such a name without a protocol map.
@@ -142,8 +142,8 @@ pub(super) fn check_protocols(entries: &[Entry]) -> Result<(), ConfigError> {
 }
 
 /// Builds the listeners that have a bind address and resolves their advertised addresses.
-pub(super) fn resolve(values: &Values, environment: &Environment) -> Result<Listeners, ConfigError> {
-    let mut open = Listeners::default();
+pub(super) fn resolve(values: &Values, environment: &Environment) -> Result<ListenerConfigs, ConfigError> {
+    let mut open = ListenerConfigs::default();
     let fields = || values.entries().filter_map(|entry| parts(&entry.key));
     for written in fields().map(|(name, _)| name).collect::<SortedSet<_>>() {
         let Some(name) = ListenerName::read(written) else {
@@ -154,10 +154,10 @@ pub(super) fn resolve(values: &Values, environment: &Environment) -> Result<List
             let field = fields().find(|(other, _)| *other == written).map_or("", |(_, field)| field);
             return Err(without_bind(&name, field));
         };
-        let automatic = Advertised::automatic(&bind, fallback(&name, environment));
+        let automatic = AdvertisedAddress::automatic(&bind, fallback(&name, environment));
         let advertised = match &values.get::<Option<String>>(&key)? {
             Some(template) => automatic.or(template, environment).map_err(|why| {
-                let origin = values.entry(&key).map_or(Origin::Default, |entry| entry.origin.clone());
+                let origin = values.entry(&key).map_or(ValueOrigin::Default, |entry| entry.origin.clone());
                 let instead = "write a name clients can reach, such as broker.example.com:9092 or {hostname}";
                 ConfigError(format!("{key} is {template:?} ({origin}), but {why}: {instead}"))
             })?,

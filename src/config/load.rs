@@ -1,8 +1,8 @@
 //! Merges the entries of all sources, validates the result and builds the [`Config`].
 
-use super::flags::Flags;
+use super::flags::ConfigFlags;
 use super::settings::SETTINGS;
-use super::sources::{Environment, Origin, collect};
+use super::sources::{Environment, ValueOrigin, collect};
 use super::table::{Setting, find};
 use super::values::Values;
 use super::{
@@ -11,7 +11,7 @@ use super::{
 };
 
 /// See [`Config::load`].
-pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedConfig, ConfigError> {
+pub(super) fn load(flags: &ConfigFlags, environment: &Environment) -> Result<LoadedConfig, ConfigError> {
     let mut sources = collect(flags, environment)?;
     if let Some(dir) = &flags.temporary_dir {
         temporary::isolate(&mut sources, dir)?;
@@ -58,7 +58,7 @@ fn effective_values(values: &Values) -> Result<Vec<EffectiveSetting>, ConfigErro
         Ok(EffectiveSetting {
             key: key.to_owned(),
             value: entry.map(|entry| setting.accepts.check(entry)).transpose()?.unwrap_or_default(),
-            origin: entry.map_or(Origin::Default, |entry| entry.origin.clone()),
+            origin: entry.map_or(ValueOrigin::Default, |entry| entry.origin.clone()),
             description: setting.description,
         })
     };

@@ -2,8 +2,8 @@
 
 use oncelog_engine::SortedMap;
 
-use super::sources::{Origin, SourceEntries, entry};
-use super::{ConfigError, Endpoint};
+use super::sources::{SourceEntries, ValueOrigin, entry};
+use super::{CollectorEndpoint, ConfigError};
 
 /// The endpoint for traces only, which includes the path.
 const TRACES: &str = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
@@ -26,7 +26,7 @@ pub(super) fn add(vars: &SortedMap<String, String>, sources: &mut SourceEntries)
         (None, None) => return Ok(()),
     };
     // Platforms often set the variable for all containers, so an unusable value must not fail startup.
-    if Endpoint::read(&endpoint).is_none() {
+    if CollectorEndpoint::read(&endpoint).is_none() {
         sources.notes.push(format!(
             "no traces are sent to {name}: it must be an address such as http://localhost:4318, without a user, \
              which belongs in OTEL_EXPORTER_OTLP_HEADERS; https is not supported"
@@ -39,6 +39,6 @@ pub(super) fn add(vars: &SortedMap<String, String>, sources: &mut SourceEntries)
              usually 4318"
         ));
     }
-    sources.entries.push(entry("tracing.endpoint", &endpoint, Origin::Env(name.to_owned()))?);
+    sources.entries.push(entry("tracing.endpoint", &endpoint, ValueOrigin::Env(name.to_owned()))?);
     Ok(())
 }

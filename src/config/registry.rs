@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::sources::{Environment, collect};
 use super::table::find;
 use super::values::Values;
-use super::{ConfigError, Flags, Secret};
+use super::{ConfigError, ConfigFlags, Secret};
 
 pub(super) const EXPECTED: &str = "an http or https URL without a user or a query";
 
@@ -32,7 +32,7 @@ pub(super) fn url(text: &str) -> Result<String, String> {
     Err(why.to_owned())
 }
 
-pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<Option<SchemaRegistry>, ConfigError> {
+pub(super) fn load(flags: &ConfigFlags, environment: &Environment) -> Result<Option<SchemaRegistry>, ConfigError> {
     let values = Values::merge(collect(flags, environment)?.entries);
     for entry in values.entries().filter(|entry| entry.key.starts_with("console.schema_registry")) {
         find(&entry.key).map(|setting| setting.accepts.check(entry)).transpose()?;

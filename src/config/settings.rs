@@ -13,8 +13,8 @@ use super::security::TLS_VERSIONS;
 use super::syntax::Syntax;
 use super::table::{choices, settings};
 use super::{
-    ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, Endpoint, HostPort, Listeners, OAuth, PrefixTimeout, Ratio,
-    SchemaRegistry, Secret, ServiceVariables, Tls,
+    CollectorEndpoint, ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, HostPort, ListenerConfigs, OAuthConfig,
+    PrefixTimeout, Ratio, SchemaRegistry, Secret, ServiceVariables, TlsConfig,
 };
 
 /// Kafka's clients carry durations and sizes as 32-bit numbers.
@@ -32,7 +32,7 @@ const CLIENT_AUTH: Accepts = Choice(ClientAuth::WORDS);
 
 settings! {
     [resolved] {
-        listeners: Listeners,
+        listeners: ListenerConfigs,
         /// The hosts of `tls.dev_hosts`, or `None` if `tls.dev_certs` is off.
         dev_certs: Option<Vec<String>>,
         users: Vec<DeclaredUser>,
@@ -86,7 +86,7 @@ settings! {
             /// Whether a password from another machine is refused, because it has crossed the network unencrypted.
             refuses_remote_passwords: bool,
             /// Set if the port uses HTTPS.
-            tls: Option<Tls>,
+            tls: Option<TlsConfig>,
         }
     }
 
@@ -110,7 +110,7 @@ settings! {
             /// Whether requests from other machines are refused, because a password would cross the network unencrypted.
             refuses_remote_passwords: bool,
             /// Set if the console uses HTTPS.
-            tls: Option<Tls>,
+            tls: Option<TlsConfig>,
         }
     }
 
@@ -147,7 +147,7 @@ settings! {
             "how far the token issuer's clock may differ from the broker's clock";
         oauth.refresh_ms = 300_000, ms(1_000, YEARS), "interval at which a JWKS URL is read";
         [resolved] {
-            oauth: Option<OAuth>,
+            oauth: Option<OAuthConfig>,
         }
     }
 
@@ -251,7 +251,7 @@ settings! {
             variables: ServiceVariables,
             node_id: i32,
             bind: HostPort,
-            advertised: super::Advertised,
+            advertised: super::AdvertisedAddress,
         }
     }
 
@@ -511,7 +511,7 @@ settings! {
 
     /// Traces of requests and transactions, sent to an OpenTelemetry collector.
     [tracing: Tracing] {
-        endpoint: Option<Endpoint>, Accepts::Endpoint,
+        endpoint: Option<CollectorEndpoint>, Accepts::Endpoint,
             "OpenTelemetry collector that receives traces; default: tracing is off";
         // `None` leaves sampling to `OTEL_TRACES_SAMPLER`.
         sample_ratio: Option<Ratio>, Accepts::Ratio, "fraction of requests and transactions traced; default: all";

@@ -10,7 +10,7 @@ use figment::value::{Dict, Value};
 use oncelog_engine::SortedMap;
 
 use super::encoding;
-use super::flags::Flags;
+use super::flags::ConfigFlags;
 use super::kafka_env::Vars;
 use super::kafka_security::RequestedSecurity;
 use super::memory::{AvailableMemory, MemorySource, available};
@@ -51,7 +51,7 @@ impl Environment {
 
 /// The source of a value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Origin {
+pub enum ValueOrigin {
     /// The built-in default.
     Default,
     /// The memory limit detected from the container or machine.
@@ -73,13 +73,13 @@ pub enum Origin {
     Flag(String),
 }
 
-impl Origin {
+impl ValueOrigin {
     pub(super) fn is_kafka_property(&self) -> bool {
         matches!(self, Self::Property { .. }) || matches!(self, Self::Env(name) if name.starts_with("KAFKA_"))
     }
 }
 
-impl fmt::Display for Origin {
+impl fmt::Display for ValueOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Default => f.write_str("default"),
@@ -99,7 +99,7 @@ impl fmt::Display for Origin {
 pub(super) struct Entry {
     pub(super) key: String,
     pub(super) value: Value,
-    pub(super) origin: Origin,
+    pub(super) origin: ValueOrigin,
 }
 
 /// The entries of all sources, lowest priority first, and the warnings about them.
@@ -115,7 +115,7 @@ pub(super) struct SourceEntries {
 }
 
 /// Reads every source.
-pub(super) fn collect(flags: &Flags, environment: &Environment) -> Result<SourceEntries, ConfigError> {
+pub(super) fn collect(flags: &ConfigFlags, environment: &Environment) -> Result<SourceEntries, ConfigError> {
     let mut files = defaults::load(environment)?;
     let mut properties = Vars::new();
     match file(flags, environment)? {
@@ -144,7 +144,7 @@ pub(super) fn collect(flags: &Flags, environment: &Environment) -> Result<Source
 fn above(
     entries: Vec<Entry>,
     kafka_vars: &Vars,
-    flags: &Flags,
+    flags: &ConfigFlags,
     environment: &Environment,
     security: Option<&RequestedSecurity>,
 ) -> Result<SourceEntries, ConfigError> {
@@ -154,7 +154,7 @@ fn above(
     otel_env::add(&environment.vars, &mut sources)?;
     from_env(&environment.vars, &mut sources)?;
     for (key, value, written) in &flags.set {
-        sources.entries.push(entry(key, value, Origin::Flag(written.clone()))?);
+        sources.entries.push(entry(key, value, ValueOrigin::Flag(written.clone()))?);
     }
     listeners::check_protocols(&sources.entries)?;
     defaults::yield_to_user(&mut sources, environment);
@@ -169,7 +169,7 @@ enum SettingsFile {
 }
 
 /// Reads the `--config` file, or else `oncelog.toml` if it exists.
-fn file(flags: &Flags, environment: &Environment) -> Result<SettingsFile, ConfigError> {
+fn file(flags: &ConfigFlags, environment: &Environment) -> Result<SettingsFile, ConfigError> {
     let path = environment.expand(flags.config.as_deref().unwrap_or(Path::new("oncelog.toml")));
     let unreadable = |error: &dyn fmt::Display| {
         ConfigError(format!("cannot read the configuration file {}: {error}", path.display()))
@@ -184,7 +184,7 @@ fn file(flags: &Flags, environment: &Environment) -> Result<SettingsFile, Config
     };
     let (text, toml_error) = match encoding::decode(&bytes) {
         // TOML comes first, because it has always been accepted under any name.
-        Ok(text) => match from_toml(&path, &text, &Origin::File(path.clone())) {
+        Ok(text) => match from_toml(&path, &text, &ValueOrigin::File(path.clone())) {
             Ok(entries) => return Ok(SettingsFile::Toml(entries)),
             Err(error) => (text, error),
         },
@@ -197,7 +197,7 @@ fn file(flags: &Flags, environment: &Environment) -> Result<SettingsFile, Config
     }
 }
 
-pub(super) fn from_toml(path: &Path, text: &str, origin: &Origin) -> Result<Vec<Entry>, ConfigError> {
+pub(super) fn from_toml(path: &Path, text: &str, origin: &ValueOrigin) -> Result<Vec<Entry>, ConfigError> {
     let wrong = |error: figment::Error| {
         // The parser quotes the line, which may hold a password.
         let is_quote = |line: &str| line.trim_start_matches(|c: char| c.is_ascii_digit() || c == ' ').starts_with('|');
@@ -236,8 +236,9 @@ fn from_env(vars: &SortedMap<String, String>, sources: &mut SourceEntries) -> Re
         let key = rest.to_lowercase().replace("__", ".");
         if unquoted(value).is_empty() {
             // The default `data_dir` is kept, or the data would end up outside the image's volume.
-            let is_cleared =
-                |entry: &Entry| entry.key == key && matches!(entry.origin, Origin::Defaults(_)) && key != "data_dir";
+            let is_cleared = |entry: &Entry| {
+                entry.key == key && matches!(entry.origin, ValueOrigin::Defaults(_)) && key != "data_dir"
+            };
             sources.entries.retain(|entry| !is_cleared(entry));
             if matches!(key.as_str(), "admin.token" | "admin.token_file") {
                 sources.notes.push(format!("{name} is empty, so it does not protect the admin port"));
@@ -253,7 +254,7 @@ fn from_env(vars: &SortedMap<String, String>, sources: &mut SourceEntries) -> Re
             }
             continue;
         }
-        sources.entries.push(entry(&key, value, Origin::Env(name.clone()))?);
+        sources.entries.push(entry(&key, value, ValueOrigin::Env(name.clone()))?);
     }
     Ok(())
 }
@@ -268,7 +269,7 @@ pub(super) fn of_kubernetes(rest: &str) -> bool {
 }
 
 /// Makes an entry of the text of a variable or flag.
-pub(super) fn entry(key: &str, text: &str, origin: Origin) -> Result<Entry, ConfigError> {
+pub(super) fn entry(key: &str, text: &str, origin: ValueOrigin) -> Result<Entry, ConfigError> {
     let value = find(key).map_or_else(|| text.into(), |setting| setting.accepts.parse(text));
     known(Entry { key: key.to_owned(), value, origin })
 }
@@ -290,16 +291,16 @@ fn known(entry: Entry) -> Result<Entry, ConfigError> {
     let lower = entry.key.to_lowercase();
     let meant = if find(&lower).is_some() { Some(lower.as_str()) } else { nearest::setting(&lower) };
     let (location, spell): (String, fn(&str) -> String) = match &entry.origin {
-        Origin::Env(name) => (format!("the environment variable {name}"), variable),
-        Origin::File(path) | Origin::Defaults(path) | Origin::Property { path, .. } => {
+        ValueOrigin::Env(name) => (format!("the environment variable {name}"), variable),
+        ValueOrigin::File(path) | ValueOrigin::Defaults(path) | ValueOrigin::Property { path, .. } => {
             (format!("{:?} in {}", entry.key, path.display()), str::to_owned)
         }
-        Origin::Flag(_) | Origin::Default | Origin::Detected(_) | Origin::Share => {
+        ValueOrigin::Flag(_) | ValueOrigin::Default | ValueOrigin::Detected(_) | ValueOrigin::Share => {
             (format!("{:?} on the command line", entry.key), str::to_owned)
         }
     };
     // TOML puts every key after a table's header into that table.
-    if let (Origin::File(_), Some((_, last))) = (&entry.origin, lower.rsplit_once('.'))
+    if let (ValueOrigin::File(_), Some((_, last))) = (&entry.origin, lower.rsplit_once('.'))
         && find(last).is_some()
     {
         return Err(ConfigError(format!("{location} is not a setting: move {last} above the first [table]")));

@@ -6,7 +6,7 @@ use figment::value::Value;
 
 use super::secret::HIDDEN;
 use super::transactions::prefix_timeouts;
-use super::{DeclaredAcl, Jwks, Mechanism, Protocol, Secret, Source, acls, users};
+use super::{DeclaredAcl, JwksLocation, Mechanism, PemSource, Secret, SecurityProtocol, acls, users};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Syntax {
@@ -56,7 +56,7 @@ impl Syntax {
             Self::PlainUrl(_) if text(value)?.contains(['@', '?']) => return Err("it has a user or a query".to_owned()),
             Self::Prefix => value.as_str().ok_or("it is not text")?.to_owned(),
             Self::HttpUrl => super::registry::url(text(value)?)?,
-            Self::Store => Source::of(text(value)?).to_string(),
+            Self::Store => PemSource::of(text(value)?).to_string(),
             Self::File | Self::Text(_) | Self::PlainUrl(_) => text(value)?.to_owned(),
             Self::SecretText(_) => text(value).map(|_| HIDDEN.to_owned())?,
             Self::Token if Secret::new(text(value)?).is_token() => HIDDEN.to_owned(),
@@ -64,12 +64,12 @@ impl Syntax {
             Self::NodeId => node_id(value)?.map_or(ORDINAL.to_owned(), |id| id.to_string()),
             Self::Protocol => {
                 let name = text(value)?;
-                Protocol::read(name).ok_or_else(|| format!("{name:?} is not a protocol"))?.as_str().to_owned()
+                SecurityProtocol::read(name).ok_or_else(|| format!("{name:?} is not a protocol"))?.as_str().to_owned()
             }
             Self::Mechanisms => mechanisms(value)?.into_iter().map(Mechanism::as_str).collect::<Vec<_>>().join(","),
             Self::Jwks => match jwks(text(value)?)? {
-                Jwks::File(path) => path.display().to_string(),
-                Jwks::Url(url) => url,
+                JwksLocation::File(path) => path.display().to_string(),
+                JwksLocation::Url(url) => url,
             },
             Self::Names => list(value, ',')?.join(","),
             Self::CertificateHosts => certificate_hosts(value)?.join(","),
@@ -137,15 +137,15 @@ pub(super) fn mechanisms(value: &Value) -> Result<Vec<Mechanism>, String> {
     if all.is_empty() { Err("it is empty".to_owned()) } else { Ok(all) }
 }
 
-pub(super) fn jwks(text: &str) -> Result<Jwks, String> {
+pub(super) fn jwks(text: &str) -> Result<JwksLocation, String> {
     if let Some(path) = text.strip_prefix("file://").or_else(|| text.strip_prefix("file:")) {
-        return Ok(Jwks::File(path.into()));
+        return Ok(JwksLocation::File(path.into()));
     }
     match text.split_once("://").map(|(scheme, rest)| (scheme, rest.split('/').next().unwrap_or_default())) {
-        None => Ok(Jwks::File(text.into())),
+        None => Ok(JwksLocation::File(text.into())),
         Some((_, "")) => Err("the URL has no host".to_owned()),
         Some((_, host)) if host.contains('@') => Err("a user or password in the URL is not supported".to_owned()),
-        Some(("http" | "https", _)) => Ok(Jwks::Url(text.to_owned())),
+        Some(("http" | "https", _)) => Ok(JwksLocation::Url(text.to_owned())),
         Some((scheme, _)) => Err(format!("{scheme:?} is not supported")),
     }
 }

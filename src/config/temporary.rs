@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::sources::{Entry, Origin, SourceEntries, entry};
+use super::sources::{Entry, SourceEntries, ValueOrigin, entry};
 use super::{ConfigError, console};
 
 /// An internal variable that the command of `oncelog run` gets. No variable could take the cluster of `oncelog.toml` away
@@ -13,7 +13,7 @@ const FREE_PORT: &str = "127.0.0.1:0";
 /// Puts the broker into `dir` and on free ports. Files and variables may be meant for a real broker, so what they say
 /// about data and addresses is left out. A flag is meant for this broker, and may choose an address.
 pub(super) fn isolate(sources: &mut SourceEntries, dir: &Path) -> Result<(), ConfigError> {
-    let of_run = |key: &str, text: &str| entry(key, text, Origin::Flag("run".to_owned()));
+    let of_run = |key: &str, text: &str| entry(key, text, ValueOrigin::Flag("run".to_owned()));
     let mut kept = vec![
         of_run("data_dir", &dir.to_string_lossy())?,
         of_run("admin.bind", FREE_PORT)?,
@@ -23,7 +23,7 @@ pub(super) fn isolate(sources: &mut SourceEntries, dir: &Path) -> Result<(), Con
         of_run("topics.accept_replication_factor", "true")?,
     ];
     for given in std::mem::take(&mut sources.entries) {
-        let is_flag = matches!(given.origin, Origin::Flag(_));
+        let is_flag = matches!(given.origin, ValueOrigin::Flag(_));
         if is_flag && names_data(&given) {
             let why = "oncelog run always starts a single node with temporary data";
             return Err(ConfigError(format!("{why}, so it does not accept {} ({})", given.key, given.origin)));

@@ -27,8 +27,8 @@ pub(super) fn load(vars: &[&str], file: &str, args: &[&str]) -> Result<LoadedCon
 }
 
 /// Takes pairs of a flag and its value, as the command line has them.
-pub(super) fn flags(args: &[&str]) -> Flags {
-    let mut flags = Flags::default();
+pub(super) fn flags(args: &[&str]) -> ConfigFlags {
+    let mut flags = ConfigFlags::default();
     for pair in args.chunks(2) {
         match *pair {
             ["--config", file] => flags.config = Some(file.into()),
@@ -57,7 +57,7 @@ fn an_empty_configuration_gives_the_builtin_defaults() {
     let loaded = env(&[]).unwrap();
     assert_eq!(loaded.config, Config::builtin());
     assert!(loaded.notes.is_empty());
-    assert!(loaded.values.iter().all(|shown| shown.origin == Origin::Default));
+    assert!(loaded.values.iter().all(|shown| shown.origin == ValueOrigin::Default));
     assert_eq!(loaded.config.data_dir, PathBuf::from("./data"));
     assert_eq!(loaded.config.admin.bind.to_string(), "127.0.0.1:9644");
     let number = |shown: &EffectiveSetting| matches!(table::find(&shown.key).unwrap().accepts, Accepts::Number { .. });
@@ -77,7 +77,7 @@ fn every_field_holds_what_its_setting_accepts() {
             _ => Vec::new(),
         };
         for text in texts {
-            let entry = sources::entry(setting.key, &text, Origin::Flag("--set".to_owned())).unwrap();
+            let entry = sources::entry(setting.key, &text, ValueOrigin::Flag("--set".to_owned())).unwrap();
             assert_eq!(setting.accepts.check(&entry), Ok(text));
             assert_eq!(Config::from_values(&values::Values::merge(vec![entry])).map(drop), Ok(()));
         }
@@ -562,7 +562,7 @@ fn tracing_settings_are_resolved() {
         match (env(vars), expected) {
             (Ok(loaded), Ok((endpoint, origin, ratio))) => {
                 let tracing = &loaded.config.tracing;
-                assert_eq!(tracing.endpoint.as_ref().map_or("", Endpoint::as_str), *endpoint, "{vars:?}");
+                assert_eq!(tracing.endpoint.as_ref().map_or("", CollectorEndpoint::as_str), *endpoint, "{vars:?}");
                 assert_eq!(tracing.sample_ratio.map(|ratio| ratio.share().to_string()).unwrap_or_default(), *ratio);
                 assert!(shown(&loaded, "tracing.endpoint").ends_with(&format!("({origin})")), "{vars:?}");
             }

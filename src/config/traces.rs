@@ -7,9 +7,9 @@ use serde::{Serialize, Serializer};
 
 /// The collector's URL, including the path.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Endpoint(String);
+pub struct CollectorEndpoint(String);
 
-impl Endpoint {
+impl CollectorEndpoint {
     /// Parses an `http://` URL. The path defaults to `/v1/traces`.
     pub(super) fn read(text: &str) -> Option<Self> {
         let rest = text.strip_prefix("http://")?;
@@ -32,7 +32,7 @@ impl Endpoint {
     }
 }
 
-impl fmt::Display for Endpoint {
+impl fmt::Display for CollectorEndpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&super::hide_url_secrets(&self.0))
     }

@@ -8,9 +8,9 @@ use oncelog_engine::SortedMap;
 
 use super::accepts::whole;
 use super::settings::SETTINGS;
-use super::sources::{Entry, Origin};
+use super::sources::{Entry, ValueOrigin};
 use super::table::find;
-use super::{ConfigError, ConsoleBind, DeclaredTopic, Endpoint, HostPort, Ratio, declared, syntax};
+use super::{CollectorEndpoint, ConfigError, ConsoleBind, DeclaredTopic, HostPort, Ratio, declared, syntax};
 
 /// The entry in effect for each key. A setting that has no value has no entry.
 pub(super) struct Values(SortedMap<String, Entry>);
@@ -19,7 +19,7 @@ impl Values {
     /// Lays the entries over the built-in defaults. Later entries override earlier ones.
     pub(super) fn merge(entries: Vec<Entry>) -> Self {
         let defaults = SETTINGS.iter().filter_map(|setting| {
-            Some(Entry { key: setting.key.to_owned(), value: setting.default_value()?, origin: Origin::Default })
+            Some(Entry { key: setting.key.to_owned(), value: setting.default_value()?, origin: ValueOrigin::Default })
         });
         let mut merged = SortedMap::new();
         for entry in defaults.chain(entries) {
@@ -40,11 +40,13 @@ impl Values {
 
     /// Returns the entry if a file, a variable or a flag gave it.
     pub(super) fn given(&self, key: &str) -> Option<&Entry> {
-        self.entry(key).filter(|entry| !matches!(entry.origin, Origin::Default | Origin::Detected(_) | Origin::Share))
+        self.entry(key).filter(|entry| {
+            !matches!(entry.origin, ValueOrigin::Default | ValueOrigin::Detected(_) | ValueOrigin::Share)
+        })
     }
 
     /// Replaces a number. One that the user gave keeps its origin.
-    pub(super) fn adjust(&mut self, key: &str, number: i64, origin: Origin) {
+    pub(super) fn adjust(&mut self, key: &str, number: i64, origin: ValueOrigin) {
         let origin = self.given(key).map_or(origin, |entry| entry.origin.clone());
         self.0.insert(key.to_owned(), Entry { key: key.to_owned(), value: number.into(), origin });
     }
@@ -87,7 +89,7 @@ from_value! {
     Vec<super::PrefixTimeout> => |value| super::transactions::prefix_timeouts(value).ok(),
     HostPort => |value| value.as_str()?.parse().ok(),
     ConsoleBind => |value| Some(HostPort::from_value(value).map_or(Self::Off, Self::IfFree)),
-    Endpoint => |value| Self::read(value.as_str()?),
+    CollectorEndpoint => |value| Self::read(value.as_str()?),
     Ratio => |value| Self::read(value),
     Vec<DeclaredTopic> => |value| declared::read(value).ok(),
 }

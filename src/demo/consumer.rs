@@ -6,7 +6,8 @@ use tokio::time::{Instant, sleep};
 
 use oncelog_client::codes::OFFSET_OUT_OF_RANGE;
 use oncelog_client::{
-    ClientError, Cluster, Isolation, Membership, OffsetSpec, PartitionName, PartitionRead, ReadSessions, must_rejoin,
+    ClientError, ClusterClient, GroupMembership, Isolation, OffsetSpec, PartitionName, PartitionRead, ReadSessions,
+    must_rejoin,
 };
 use oncelog_engine::SortedMap;
 
@@ -15,11 +16,11 @@ use super::workload::Workload;
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 
 pub(super) struct GroupConsumer {
-    cluster: Cluster,
+    cluster: ClusterClient,
     group: &'static str,
     parts: Vec<PartitionName>,
     isolation: Isolation,
-    member: Option<Membership>,
+    member: Option<GroupMembership>,
     /// The next offset to fetch in each assigned partition.
     positions: SortedMap<PartitionName, i64>,
     session: ReadSessions,
@@ -142,7 +143,7 @@ impl GroupConsumer {
         }
     }
 
-    pub(super) fn member(&self) -> Option<&Membership> {
+    pub(super) fn member(&self) -> Option<&GroupMembership> {
         self.member.as_ref()
     }
 }

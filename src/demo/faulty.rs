@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use oncelog_client::{ClientError, Producer};
+use oncelog_client::{ClientError, KafkaProducer};
 
 use super::forever;
 use super::workload::{Workload, every, pick};
@@ -81,7 +81,7 @@ async fn share_an_id(workload: Arc<Workload>) -> Result<Infallible, ClientError>
 /// Sends one batch in five twice, and one in twenty with a sequence too far ahead.
 async fn stutter(workload: Arc<Workload>) -> Result<Infallible, ClientError> {
     const AHEAD: i32 = 7;
-    let mut producer = Producer::idempotent(workload.connect("demo-stutter").await?).await?;
+    let mut producer = KafkaProducer::idempotent(workload.connect("demo-stutter").await?).await?;
     let mut ticks = every(Duration::from_millis(250));
     let part = pick(&workload.payments, 2);
     loop {

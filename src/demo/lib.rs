@@ -23,7 +23,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep, timeout};
 
-use oncelog_client::{Bootstrap, ClientError};
+use oncelog_client::{BootstrapOptions, ClientError};
 
 use workload::Workload;
 
@@ -52,7 +52,7 @@ pub enum DemoError {
 
 /// Runs until `length` has passed, or until SIGTERM or SIGINT.
 pub async fn run_load(
-    bootstrap: Bootstrap,
+    bootstrap: BootstrapOptions,
     length: Option<Duration>,
     out: &mut (dyn Write + Send),
 ) -> Result<(), DemoError> {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 use tokio::task::JoinSet;
 
-use oncelog_client::{ClientError, Isolation, PartitionName, PartitionRead, Producer, Record, must_rejoin};
+use oncelog_client::{ClientError, Isolation, KafkaProducer, PartitionName, PartitionRead, RecordToWrite, must_rejoin};
 
 use super::consumer::GroupConsumer;
 use super::forever;
@@ -40,9 +40,9 @@ pub(super) fn spawn_all(workload: &Arc<Workload>, tasks: &mut JoinSet<()>) {
 }
 
 /// Its trace id is not sampled, so it starts no span.
-fn order(name: String, cents: usize) -> Record {
+fn order(name: String, cents: usize) -> RecordToWrite {
     let traceparent = format!("00-{}-0000000000000001-00", uuid::Uuid::new_v4().simple());
-    Record {
+    RecordToWrite {
         value: Some(format!("{{\"order\":\"{name}\",\"cents\":{cents}}}").into_bytes()),
         key: Some(name.into_bytes()),
         headers: vec![(b"traceparent".to_vec(), Some(traceparent.into_bytes()))],
@@ -51,7 +51,7 @@ fn order(name: String, cents: usize) -> Record {
 }
 
 /// Returns each record with its key and its headers, and with its place in this field of its value.
-fn results_of(reads: &[PartitionRead], field: &str) -> Result<Vec<Record>, ClientError> {
+fn results_of(reads: &[PartitionRead], field: &str) -> Result<Vec<RecordToWrite>, ClientError> {
     let mut results = Vec::new();
     for read in reads {
         for batch in read.batches() {
@@ -60,7 +60,7 @@ fn results_of(reads: &[PartitionRead], field: &str) -> Result<Vec<Record>, Clien
                 let mut value: Map<String, Value> =
                     serde_json::from_slice(record.value.unwrap_or_default()).unwrap_or_default();
                 value.insert(field.to_owned(), format!("{}-{}", read.part.index, record.offset).into());
-                results.push(Record {
+                results.push(RecordToWrite {
                     key: record.key.map(<[u8]>::to_vec),
                     value: Some(Value::from(value).to_string().into_bytes()),
                     headers: record.headers().map(|(name, value)| (name.to_vec(), value.map(<[u8]>::to_vec))).collect(),
@@ -74,7 +74,7 @@ fn results_of(reads: &[PartitionRead], field: &str) -> Result<Vec<Record>, Clien
 
 /// Sends 40 orders a second without idempotence.
 async fn web_shop(workload: Arc<Workload>) -> Result<Infallible, ClientError> {
-    let mut producer = Producer::plain(workload.connect("demo-web-shop").await?);
+    let mut producer = KafkaProducer::plain(workload.connect("demo-web-shop").await?);
     let mut ticks = every(Duration::from_millis(100));
     for n in 0_usize.. {
         ticks.tick().await;
@@ -86,7 +86,7 @@ async fn web_shop(workload: Arc<Workload>) -> Result<Infallible, ClientError> {
 
 /// Sends 4 orders a second with idempotence.
 async fn branch(workload: Arc<Workload>) -> Result<Infallible, ClientError> {
-    let mut producer = Producer::idempotent(workload.connect("demo-branch").await?).await?;
+    let mut producer = KafkaProducer::idempotent(workload.connect("demo-branch").await?).await?;
     let mut ticks = every(Duration::from_millis(250));
     for n in 0_usize.. {
         ticks.tick().await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-use oncelog_client::{Bootstrap, ClientError, Cluster, PartitionName, Producer};
+use oncelog_client::{BootstrapOptions, ClientError, ClusterClient, KafkaProducer, PartitionName};
 use oncelog_engine::SortedMap;
 
 use super::counters::Counters;
@@ -24,7 +24,7 @@ const LEDGER: (&str, i32) = ("demo-ledger", 1);
 const AUDIT: (&str, i32) = ("demo-audit", 1);
 
 pub(super) struct Workload {
-    bootstrap: Bootstrap,
+    bootstrap: BootstrapOptions,
     topics_exist: AtomicBool,
     /// The timeout of each transactional id that the demo has taken.
     timeouts_ms: Mutex<SortedMap<&'static str, i32>>,
@@ -37,7 +37,7 @@ pub(super) struct Workload {
 }
 
 impl Workload {
-    pub(super) fn new(bootstrap: Bootstrap) -> Self {
+    pub(super) fn new(bootstrap: BootstrapOptions) -> Self {
         let parts = |(name, count): (&str, i32)| (0..count).map(|index| PartitionName::new(name, index)).collect();
         Self {
             bootstrap,
@@ -53,8 +53,8 @@ impl Workload {
     }
 
     /// Connects, and creates the topics if they may be missing.
-    pub(super) async fn connect(&self, client_id: &str) -> Result<Cluster, ClientError> {
-        let mut cluster = Cluster::connect(&self.bootstrap, client_id, REQUEST_TIMEOUT).await?;
+    pub(super) async fn connect(&self, client_id: &str) -> Result<ClusterClient, ClientError> {
+        let mut cluster = ClusterClient::connect(&self.bootstrap, client_id, REQUEST_TIMEOUT).await?;
         if !self.topics_exist.load(Ordering::Relaxed) {
             for (name, count) in [ORDERS, PAYMENTS, INVOICES, LEDGER, AUDIT] {
                 cluster.ensure_topic(name, count, SETTINGS).await?;
@@ -64,8 +64,8 @@ impl Workload {
         Ok(cluster)
     }
 
-    pub(super) async fn producer(&self, id: &'static str, timeout_ms: i32) -> Result<Producer, ClientError> {
-        let producer = Producer::transactional(self.connect(id).await?, id, timeout_ms).await?;
+    pub(super) async fn producer(&self, id: &'static str, timeout_ms: i32) -> Result<KafkaProducer, ClientError> {
+        let producer = KafkaProducer::transactional(self.connect(id).await?, id, timeout_ms).await?;
         self.timeouts_ms.lock().insert(id, timeout_ms);
         Ok(producer)
     }

@@ -18,7 +18,7 @@ const SUMMARY_BYTES: usize = 160;
 
 /// What one connection has done.
 #[derive(Debug, Default)]
-pub struct Activity {
+pub struct ClientActivity {
     topics: SortedMap<TopicId, TopicUse>,
     sent: SortedMap<PartitionId, Sent>,
 }
@@ -48,7 +48,7 @@ impl Sent {
 /// A consumer keeps going back to one offset. A program that fails on a record before it has sent anything shows the
 /// broker nothing else, because its client aborts an empty transaction without a request.
 #[derive(Debug, Clone)]
-pub struct Rewind {
+pub struct ConsumerRewind {
     pub part: PartitionId,
     pub offset: Offset,
     pub times: u32,
@@ -58,7 +58,7 @@ fn is_recent(at_mono_ms: Option<i64>, mono_ms: i64) -> bool {
     at_mono_ms.is_some_and(|at| mono_ms.saturating_sub(at) < LATELY_MS)
 }
 
-impl Activity {
+impl ClientActivity {
     pub fn wrote(&mut self, topic: &Topic, mono_ms: i64) {
         self.note(topic, mono_ms, |used| &mut used.wrote_mono_ms);
     }
@@ -80,7 +80,7 @@ impl Activity {
         }
     }
 
-    /// Notes that the records from the offset `from` up to `end` were fetched. Returns whether that is a [`Rewind`].
+    /// Notes that the records from the offset `from` up to `end` were fetched. Returns whether that is a [`ConsumerRewind`].
     pub fn fetched(&mut self, part: PartitionId, from: Offset, end: Offset, mono_ms: i64) -> bool {
         if self.sent.len() >= MAX_NOTED && !self.sent.contains_key(&part) {
             let mut room = 0..MAX_NOTED / 2;
@@ -97,9 +97,9 @@ impl Activity {
         goes_back && sent.rewinds >= MIN_REWINDS
     }
 
-    pub fn rewinds(&self, mono_ms: i64) -> impl Iterator<Item = Rewind> {
+    pub fn rewinds(&self, mono_ms: i64) -> impl Iterator<Item = ConsumerRewind> {
         let repeated = self.sent.iter().filter(move |(_, sent)| sent.rewinds_at(mono_ms) >= MIN_REWINDS);
-        repeated.map(|(part, sent)| Rewind { part: *part, offset: sent.rewound_to, times: sent.rewinds })
+        repeated.map(|(part, sent)| ConsumerRewind { part: *part, offset: sent.rewound_to, times: sent.rewinds })
     }
 
     pub fn has_topics(&self) -> bool {
@@ -210,7 +210,7 @@ mod tests {
             ("goes back three times", &[(0, 9), (4, 9), (4, 9), (9, 12), (4, 12)], Some((4, 3))),
             ("goes back to later and later offsets", &[(0, 9), (1, 9), (2, 9), (3, 9)], None),
         ] {
-            let mut activity = Activity::default();
+            let mut activity = ClientActivity::default();
             for (from, end) in fetches {
                 activity.fetched(PartitionId(1), *from, *end, 0);
             }

@@ -6,9 +6,9 @@
 /// A bounds-checked reader. A read returns `None` if the bytes end early or are not a value of its kind. No count is
 /// trusted, so nothing is allocated here.
 #[derive(Debug, Clone, Copy)]
-pub struct Reader<'a>(&'a [u8]);
+pub struct RowReader<'a>(&'a [u8]);
 
-impl<'a> Reader<'a> {
+impl<'a> RowReader<'a> {
     pub const fn new(bytes: &'a [u8]) -> Self {
         Self(bytes)
     }
@@ -83,10 +83,10 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Writes a row that [`Reader::versioned`] reads.
-pub struct Writer(Vec<u8>);
+/// Writes a row that [`RowReader::versioned`] reads.
+pub struct RowWriter(Vec<u8>);
 
-impl Writer {
+impl RowWriter {
     pub fn versioned(version: u8) -> Self {
         Self::with_capacity(version, 128)
     }
@@ -171,7 +171,7 @@ mod tests {
     type Fields<'a> = (u8, i16, i32, i64, u64, Option<&'a str>, Option<&'a str>);
 
     fn read(row: &[u8]) -> Option<Fields<'_>> {
-        let mut from = Reader::versioned(row, 7)?;
+        let mut from = RowReader::versioned(row, 7)?;
         Some((
             from.u8()?,
             from.i16()?,
@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn a_row_reads_back_and_no_prefix_of_it_does() {
-        let mut out = Writer::versioned(7);
+        let mut out = RowWriter::versioned(7);
         out.u8(1).i16(-2).i32(3).i64(-4).u64(5).optional_text(Some("ab")).optional_text(None);
         assert_eq!(out.finish(), ROW);
         assert_eq!(read(ROW), Some((1, -2, 3, -4, 5, Some("ab"), None)));
@@ -196,11 +196,11 @@ mod tests {
 
     #[test]
     fn invalid_values_are_refused() {
-        assert!(Reader::versioned(ROW, 8).is_none());
-        assert_eq!(Reader::new(b"\xff\xff\xff\xffa").blob(), None);
-        assert_eq!(Reader::new(b"\0\0\0\x01\xff").text(), None);
-        assert_eq!(Reader::new(b"\x02\0\0\0\0").optional_text(), None);
-        assert_eq!(Reader::new(b"\xff\xff").short_text(), None);
-        assert_eq!(Reader::new(b"\0\x01ab").short_text(), Some("a"));
+        assert!(RowReader::versioned(ROW, 8).is_none());
+        assert_eq!(RowReader::new(b"\xff\xff\xff\xffa").blob(), None);
+        assert_eq!(RowReader::new(b"\0\0\0\x01\xff").text(), None);
+        assert_eq!(RowReader::new(b"\x02\0\0\0\0").optional_text(), None);
+        assert_eq!(RowReader::new(b"\xff\xff").short_text(), None);
+        assert_eq!(RowReader::new(b"\0\x01ab").short_text(), Some("a"));
     }
 }

@@ -7,26 +7,26 @@
 use std::borrow::Borrow;
 
 use crate::SortedMap;
-use crate::sorted::{Entry, Hint};
+use crate::sorted::{LookupHint, MapEntry};
 
 #[derive(Debug, Clone)]
-pub struct Layered<K, V> {
+pub struct LayeredMap<K, V> {
     base: SortedMap<K, V>,
     uncommitted: SortedMap<K, Option<V>>,
     /// The checks of one request look up the same key several times.
-    last_read: Hint,
+    last_read: LookupHint,
 }
 
-impl<K: Ord + Clone, V: Clone> Default for Layered<K, V> {
+impl<K: Ord + Clone, V: Clone> Default for LayeredMap<K, V> {
     fn default() -> Self {
-        Self { base: SortedMap::new(), uncommitted: SortedMap::new(), last_read: Hint::default() }
+        Self { base: SortedMap::new(), uncommitted: SortedMap::new(), last_read: LookupHint::default() }
     }
 }
 
-impl<K: Ord, V> FromIterator<(K, V)> for Layered<K, V> {
+impl<K: Ord, V> FromIterator<(K, V)> for LayeredMap<K, V> {
     /// Builds a table of committed rows.
     fn from_iter<I: IntoIterator<Item = (K, V)>>(rows: I) -> Self {
-        Self { base: rows.into_iter().collect(), uncommitted: SortedMap::new(), last_read: Hint::default() }
+        Self { base: rows.into_iter().collect(), uncommitted: SortedMap::new(), last_read: LookupHint::default() }
     }
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct RowChange<K, V> {
     pub exists: bool,
 }
 
-impl<K: Ord + Clone, V: Clone> Layered<K, V> {
+impl<K: Ord + Clone, V: Clone> LayeredMap<K, V> {
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -171,8 +171,8 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
                 return changed(key, before, None);
             };
             match self.base.entry(key.clone()) {
-                Entry::Occupied(stored) => changed(key, Some(std::mem::replace(stored, row)), Some(stored)),
-                Entry::Vacant(entry) => changed(key, None, Some(entry.insert(row))),
+                MapEntry::Occupied(stored) => changed(key, Some(std::mem::replace(stored, row)), Some(stored)),
+                MapEntry::Vacant(entry) => changed(key, None, Some(entry.insert(row))),
             }
         });
     }

@@ -19,14 +19,14 @@ pub enum PauseCause {
 
 /// Something that the broker is waiting for, and without which it serves nobody.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Stall {
+pub struct BrokerStall {
     pub cause: PauseCause,
     pub since_mono_ms: i64,
 }
 
 /// A stall that has lasted longer than [`COUNTED_MS`], and has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Pause {
+pub struct BrokerPause {
     pub cause: PauseCause,
     pub duration_ms: i64,
 }
@@ -37,19 +37,19 @@ pub struct ServingClock {
     paused_ms: i64,
     observed_mono_ms: i64,
     /// The stall with which the current pause has begun.
-    pause: Option<Stall>,
+    pause: Option<BrokerStall>,
 }
 
 impl ServingClock {
     /// Takes the stalls that have lasted until `mono_ms`, of which the first long one is blamed. Returns the pause that has
     /// ended since the last call, if any.
-    pub fn observe(&mut self, mono_ms: i64, stalls: impl IntoIterator<Item = Stall>) -> Option<Pause> {
+    pub fn observe(&mut self, mono_ms: i64, stalls: impl IntoIterator<Item = BrokerStall>) -> Option<BrokerPause> {
         let before_ms = self.observed_mono_ms;
         self.observed_mono_ms = before_ms.max(mono_ms);
         let Some(stall) = stalls.into_iter().find(|stall| mono_ms.saturating_sub(stall.since_mono_ms) > COUNTED_MS)
         else {
-            let Stall { cause, since_mono_ms } = self.pause.take()?;
-            return Some(Pause { cause, duration_ms: before_ms.saturating_sub(since_mono_ms) });
+            let BrokerStall { cause, since_mono_ms } = self.pause.take()?;
+            return Some(BrokerPause { cause, duration_ms: before_ms.saturating_sub(since_mono_ms) });
         };
         let from_ms = before_ms.max(stall.since_mono_ms.saturating_add(COUNTED_MS));
         self.paused_ms = self.paused_ms.saturating_add(self.observed_mono_ms.saturating_sub(from_ms));
@@ -118,7 +118,7 @@ mod tests {
         for (what, rows) in histories {
             let mut clock = ServingClock::default();
             for &(mono_ms, stalls, serving_ms, pause) in rows {
-                let stalls = stalls.iter().map(|&(cause, since_mono_ms)| Stall { cause, since_mono_ms });
+                let stalls = stalls.iter().map(|&(cause, since_mono_ms)| BrokerStall { cause, since_mono_ms });
                 let ended = clock.observe(mono_ms, stalls).map(|pause| (pause.cause, pause.duration_ms));
                 let serving = clock.serving_time(Now { mono_ms, wall_ms: 7 });
                 assert_eq!((serving, ended), (Now { mono_ms: serving_ms, wall_ms: 7 }, pause), "{what} at {mono_ms}");

@@ -36,7 +36,7 @@ pub struct SentOffset {
 
 /// What the coordinator has done for a group.
 #[derive(Debug, Clone)]
-pub enum Observation {
+pub enum ProbeObservation {
     Refused {
         id: TransactionalId,
         offsets: Vec<SentOffset>,
@@ -47,7 +47,7 @@ pub enum Observation {
     /// A transaction has committed these.
     TxnCommitted {
         offsets: Vec<SentOffset>,
-        results: Results,
+        results: TxnResults,
     },
     /// A new member has asked to join.
     Joined,
@@ -58,7 +58,7 @@ pub enum Observation {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ProbeVerdict {
     Retried,
     Skipped,
     Stopped,
@@ -78,7 +78,7 @@ enum Stage {
 
 /// What a committed transaction has written.
 #[derive(Debug, Clone, Copy)]
-pub struct Results {
+pub struct TxnResults {
     /// At most this many.
     pub records: i64,
     /// The first of the topics that have them.
@@ -94,7 +94,7 @@ enum Repeat {
     Awaited { had_results: bool },
     /// One transaction has committed the offsets of several records. If it had the results of only one of them, those of the
     /// next follow with the same offsets.
-    Committed { inputs: i64, results: Results },
+    Committed { inputs: i64, results: TxnResults },
     /// The offsets were committed without their results, or ahead of them.
     Missing,
 }
@@ -105,7 +105,7 @@ impl Repeat {
 
     /// Tells the results of the batch's next record from those of a timer, which go to another topic, or are fewer than
     /// a whole batch has.
-    fn is_next_record(inputs: i64, first: Results, next: Results) -> bool {
+    fn is_next_record(inputs: i64, first: TxnResults, next: TxnResults) -> bool {
         next.topic == first.topic && (first.records < inputs || next.records >= first.records)
     }
 }
@@ -126,7 +126,7 @@ struct RefusedOffsets {
 /// The probe's test of one group.
 #[derive(Debug, Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
-pub struct Trial {
+pub struct ProbeTrial {
     stage: Stage,
     repeat: Repeat,
     /// The producer that was refused first, or else one that has sent offsets.
@@ -148,16 +148,18 @@ pub struct Trial {
     has_new_start: bool,
 }
 
-impl Trial {
-    pub fn verdict(&self) -> Verdict {
+impl ProbeTrial {
+    pub fn verdict(&self) -> ProbeVerdict {
         match self.stage {
-            Stage::Armed => Verdict::Untested,
-            Stage::Refused | Stage::WentOn if self.lacks_results() => Verdict::Skipped,
-            Stage::Refused | Stage::WentOn if self.refused.values().any(|it| it.is_skipped) => Verdict::Skipped,
-            Stage::Refused | Stage::WentOn if !self.owes_any() => Verdict::Retried,
-            Stage::Refused if self.refused.values().any(|it| it.is_owed && it.restarts_at_end) => Verdict::RestartSkips,
-            Stage::Refused => Verdict::Stopped,
-            Stage::WentOn => Verdict::Skipped,
+            Stage::Armed => ProbeVerdict::Untested,
+            Stage::Refused | Stage::WentOn if self.lacks_results() => ProbeVerdict::Skipped,
+            Stage::Refused | Stage::WentOn if self.refused.values().any(|it| it.is_skipped) => ProbeVerdict::Skipped,
+            Stage::Refused | Stage::WentOn if !self.owes_any() => ProbeVerdict::Retried,
+            Stage::Refused if self.refused.values().any(|it| it.is_owed && it.restarts_at_end) => {
+                ProbeVerdict::RestartSkips
+            }
+            Stage::Refused => ProbeVerdict::Stopped,
+            Stage::WentOn => ProbeVerdict::Skipped,
         }
     }
 
@@ -246,7 +248,7 @@ impl Trial {
         }
     }
 
-    fn note_txn_committed(&mut self, offsets: &[SentOffset], results: Results) {
+    fn note_txn_committed(&mut self, offsets: &[SentOffset], results: TxnResults) {
         let moved = offsets.iter().map(|sent| sent.offset.saturating_sub(sent.committed).max(0));
         let inputs = moved.fold(0, i64::saturating_add);
         let stays = offsets.iter().all(|sent| sent.offset == sent.committed);
@@ -311,17 +313,17 @@ impl Starts {
 }
 
 #[derive(Debug, Clone, Default)]
-pub struct Probe {
+pub struct AbortProbe {
     /// The groups that are left alone.
     pub exempt: Vec<GroupId>,
     starts: Starts,
-    pub open: SortedMap<GroupId, Trial>,
+    pub open: SortedMap<GroupId, ProbeTrial>,
     /// The trials whose group or topic was deleted, oldest first.
-    pub closed: Vec<(GroupId, Trial)>,
+    pub closed: Vec<(GroupId, ProbeTrial)>,
     bytes: usize,
 }
 
-impl Probe {
+impl AbortProbe {
     pub fn without(exempt: Vec<GroupId>) -> Self {
         Self { exempt, ..Self::default() }
     }
@@ -341,23 +343,23 @@ impl Probe {
     }
 
     /// Returns whether this is the group's first refusal.
-    pub fn record(&mut self, group: &GroupId, client: Option<Arc<TxnClient>>, observation: Observation) -> bool {
+    pub fn record(&mut self, group: &GroupId, client: Option<Arc<TxnClient>>, observation: ProbeObservation) -> bool {
         let is_full = self.is_full();
         if !self.open.contains_key(group) {
             if is_full
                 || self.exempt.contains(group)
-                || matches!(observation, Observation::Deleted | Observation::Joined)
+                || matches!(observation, ProbeObservation::Deleted | ProbeObservation::Joined)
             {
                 return false;
             }
             self.bytes = self.bytes.saturating_add(GROUP_BYTES).saturating_add(group.as_str().len());
         }
         let trial = self.open.entry(group.clone()).or_default();
-        let is_first = trial.stage == Stage::Armed && matches!(observation, Observation::Refused { .. });
+        let is_first = trial.stage == Stage::Armed && matches!(observation, ProbeObservation::Refused { .. });
         if is_first || trial.client.is_none() {
             trial.client = client;
         }
-        let mut admit = |trial: &Trial, mut offsets: Vec<SentOffset>| {
+        let mut admit = |trial: &ProbeTrial, mut offsets: Vec<SentOffset>| {
             offsets.retain(|sent| trial.knows(sent.part) || !is_full && sent.offset > sent.committed);
             for new in offsets.iter().filter(|sent| !trial.knows(sent.part)) {
                 self.bytes = self.bytes.saturating_add(PARTITION_BYTES).saturating_add(new.topic.as_str().len());
@@ -365,17 +367,19 @@ impl Probe {
             offsets
         };
         match observation {
-            Observation::Refused { id, offsets, has_results } => {
+            ProbeObservation::Refused { id, offsets, has_results } => {
                 trial.note_refused(id, admit(trial, offsets), has_results, &self.starts);
             }
-            Observation::Staged(id, offsets) => trial.note_staged(&id, admit(trial, offsets)),
-            Observation::TxnCommitted { offsets, results } => trial.note_txn_committed(&offsets, results),
-            Observation::Joined => trial.note_new_start(),
-            Observation::Committed(offsets) => trial.note_committed(offsets),
-            Observation::Overtaken(sent) => {
+            ProbeObservation::Staged(id, offsets) => trial.note_staged(&id, admit(trial, offsets)),
+            ProbeObservation::TxnCommitted { offsets, results } => trial.note_txn_committed(&offsets, results),
+            ProbeObservation::Joined => trial.note_new_start(),
+            ProbeObservation::Committed(offsets) => trial.note_committed(offsets),
+            ProbeObservation::Overtaken(sent) => {
                 trial.overtaken.get_or_insert(sent);
             }
-            Observation::Deleted => self.closed.extend(self.open.remove(group).map(|trial| (group.clone(), trial))),
+            ProbeObservation::Deleted => {
+                self.closed.extend(self.open.remove(group).map(|trial| (group.clone(), trial)))
+            }
         }
         is_first
     }
@@ -436,17 +440,17 @@ mod tests {
             has_committed: true,
             offset: 5,
         };
-        let mut probe = Probe::default();
+        let mut probe = AbortProbe::default();
         for number in 0..5_000 {
-            let refusal = Observation::Refused { id: "id".into(), offsets: vec![sent(0)], has_results: true };
+            let refusal = ProbeObservation::Refused { id: "id".into(), offsets: vec![sent(0)], has_results: true };
             probe.record(&format!("{number}").into(), None, refusal);
         }
         assert!(probe.is_full() && probe.open.len() < MAX_BYTES / GROUP_BYTES);
         assert!(!probe.refuses(&"new".into(), &[sent(0)]));
         let old = GroupId::from("0");
         assert!(!probe.refuses(&old, &[sent(0), sent(1)]));
-        probe.record(&old, None, Observation::Staged("id".into(), vec![sent(0), sent(1)]));
+        probe.record(&old, None, ProbeObservation::Staged("id".into(), vec![sent(0), sent(1)]));
         let trial = probe.open.get(&old).unwrap();
-        assert_eq!((trial.verdict(), trial.staged.len()), (Verdict::Retried, 1));
+        assert_eq!((trial.verdict(), trial.staged.len()), (ProbeVerdict::Retried, 1));
     }
 }

@@ -6,9 +6,9 @@ use std::sync::Weak;
 use hyper::header::HeaderMap;
 
 use oncelog_admin_api::OPERATOR_HEADER;
-use oncelog_admin_api::Transaction;
+use oncelog_admin_api::TxnView;
 use oncelog_engine::access::{CLUSTER, Operation, Permissions, Principal, ResourceType};
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::ChangeAuthor;
 use oncelog_runtime::broker::Broker;
 
 use super::ApiError;
@@ -53,8 +53,8 @@ impl Caller {
         self.principal().cloned().unwrap_or_else(Principal::operator)
     }
 
-    pub(super) fn author(&self, requester: &Requester) -> Author {
-        Author { operator: Some(requester.operator.clone()), ..Author::new(self.acting_as(), self.address) }
+    pub(super) fn author(&self, requester: &Requester) -> ChangeAuthor {
+        ChangeAuthor { operator: Some(requester.operator.clone()), ..ChangeAuthor::new(self.acting_as(), self.address) }
     }
 
     /// Returns the caller with its current rights. Fails if its session has ended.
@@ -135,7 +135,7 @@ impl Caller {
     }
 
     /// Removes the partitions and groups that the caller may not describe (T-917).
-    pub(crate) fn redact(&self, transaction: &mut Transaction) {
+    pub(crate) fn redact(&self, transaction: &mut TxnView) {
         transaction.partitions.retain(|partition| self.sees_topic(&partition.topic));
         transaction.groups.retain(|group| self.sees_group(group));
     }

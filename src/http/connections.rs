@@ -18,7 +18,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use oncelog_auth::tls::Acceptor;
+use oncelog_auth::tls::TlsServer;
 use oncelog_engine::access::Principal;
 
 pub(super) const MAX_HEAD_BYTES: usize = 16_384;
@@ -36,7 +36,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub(super) struct Listening {
     pub(super) listener: TcpListener,
     pub(super) name: &'static str,
-    pub(super) tls: Option<Arc<Acceptor>>,
+    pub(super) tls: Option<Arc<TlsServer>>,
     /// If set, one address gets at most three quarters of the connections, so that it cannot lock out probes and
     /// operators.
     pub(super) is_secured: bool,
@@ -136,7 +136,7 @@ async fn stopped(stop: &mut watch::Receiver<bool>) {
 async fn handshake(
     socket: TcpStream,
     address: SocketAddr,
-    tls: Option<Arc<Acceptor>>,
+    tls: Option<Arc<TlsServer>>,
 ) -> std::io::Result<(Box<dyn Transport>, Remote)> {
     let Some(tls) = tls else {
         return Ok((Box::new(socket), Remote { address, certificate: None, has_local_token: false }));

@@ -16,10 +16,12 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use oncelog_auth::tls::Acceptor;
-use oncelog_broker::net::tunnel::{Dialer, Hello, HttpClient, HttpPort, HttpTunnel, Reached, Tunnel};
+use oncelog_auth::tls::TlsServer;
+use oncelog_broker::net::tunnel::{
+    HttpClient, HttpPort, HttpTunnel, LeaderTunnel, ReachedLeader, TunnelDialer, TunnelHello,
+};
 use oncelog_config::{ClientAuth, Config};
-use oncelog_runtime::cluster::{Lead, Login};
+use oncelog_runtime::cluster::{CurrentLeader, LoginMethod};
 
 use super::connections::{self, Listening, Remote};
 use super::console::{Console, NEEDS_SESSION, files, guard, port as console};
@@ -33,9 +35,9 @@ type AnyResponse = Response<UnsyncBoxBody<Bytes, AnyError>>;
 
 pub struct MemberPorts {
     config: Arc<Config>,
-    dialer: Arc<Dialer>,
-    following: Arc<admin::Port>,
-    leading: OnceLock<(Arc<admin::Port>, Option<Arc<console::Port>>)>,
+    dialer: Arc<TunnelDialer>,
+    following: Arc<admin::AdminServer>,
+    leading: OnceLock<(Arc<admin::AdminServer>, Option<Arc<console::Port>>)>,
 }
 
 fn boxed(response: Response<impl Body<Data = Bytes, Error: Into<AnyError>> + Send + 'static>) -> AnyResponse {
@@ -71,12 +73,12 @@ fn own_file(request: Request<Incoming>) -> AnyResponse {
 }
 
 impl MemberPorts {
-    pub fn new(config: Arc<Config>, dialer: Arc<Dialer>, following: admin::Port) -> Arc<Self> {
+    pub fn new(config: Arc<Config>, dialer: Arc<TunnelDialer>, following: admin::AdminServer) -> Arc<Self> {
         Arc::new(Self { config, dialer, following: Arc::new(following), leading: OnceLock::new() })
     }
 
-    /// Call this before the lead becomes [`Lead::Own`].
-    pub fn lead_with(&self, admin: admin::Port, console: Option<Console>) {
+    /// Call this before the lead becomes [`CurrentLeader::Own`].
+    pub fn lead_with(&self, admin: admin::AdminServer, console: Option<Console>) {
         self.leading.get_or_init(|| (Arc::new(admin), console.map(console::Port::new)));
     }
 
@@ -88,7 +90,7 @@ impl MemberPorts {
     pub async fn serve_console(
         self: Arc<Self>,
         listener: TcpListener,
-        tls: Option<Arc<Acceptor>>,
+        tls: Option<Arc<TlsServer>>,
         stop: watch::Receiver<bool>,
     ) {
         let listening = Listening { listener, name: "console", tls, is_secured: self.config.is_secured() };
@@ -128,8 +130,8 @@ impl MemberPorts {
                 Err(error) => return refusal(port, error),
             };
             request = match reached {
-                (request, Ok(Reached::Itself)) => request,
-                (request, Ok(Reached::Leader(tunnel))) => {
+                (request, Ok(ReachedLeader::Itself)) => request,
+                (request, Ok(ReachedLeader::Leader(tunnel))) => {
                     let failed =
                         |why| refusal(port, ApiError::unavailable(format!("the leader has not responded: {why}")));
                     return self.forward(*tunnel, request).await.map_or_else(failed, boxed);
@@ -151,7 +153,7 @@ impl MemberPorts {
 
     /// A leader that is cut off cannot learn that another has taken over, and has changed records, users or ACLs.
     fn may_be_deposed(&self) -> Option<String> {
-        let admin::State::Running(ops) = &self.leading.get()?.0.state else { return None };
+        let admin::AdminState::Running(ops) = &self.leading.get()?.0.state else { return None };
         let membership = &self.dialer.membership;
         ops.broker.leadership()?.outage().filter(|_| membership.is_resigning() || membership.view().members.len() > 1)
     }
@@ -179,28 +181,29 @@ impl MemberPorts {
         .map(|()| Request::from_parts(head, body))
     }
 
-    async fn reach(&self, port: HttpPort, remote: &Remote) -> Result<Reached, String> {
+    async fn reach(&self, port: HttpPort, remote: &Remote) -> Result<ReachedLeader, String> {
         let Remote { address, ref certificate, has_local_token } = *remote;
         self.dialer.membership.outage().map_or(Ok(()), Err)?;
-        let admits = |lead, credential| self.dialer.membership.is_login_valid_at(lead, Login::ADMIN_PORT, credential);
+        let admits =
+            |lead, credential| self.dialer.membership.is_login_valid_at(lead, LoginMethod::ADMIN_PORT, credential);
         // Only a leader that would have taken the certificate is told of it. It may not be known yet who leads.
-        let vouched = |lead| certificate.clone().filter(|_| admits(lead, Login::CERTIFICATE));
-        let deadline = Dialer::deadline();
+        let vouched = |lead| certificate.clone().filter(|_| admits(lead, LoginMethod::CERTIFICATE));
+        let deadline = TunnelDialer::deadline();
         while Instant::now() < deadline {
             let sent = vouched(self.dialer.membership.lead());
-            let hello = Hello::Http(HttpClient { port, address, certificate: sent.clone(), has_local_token });
+            let hello = TunnelHello::Http(HttpClient { port, address, certificate: sent.clone(), has_local_token });
             let tunnel = match self.dialer.reach(&hello, deadline).await? {
-                Reached::Leader(tunnel) if sent != vouched(tunnel.lead) => continue,
-                Reached::Leader(tunnel) => tunnel,
-                Reached::Itself => return Ok(Reached::Itself),
+                ReachedLeader::Leader(tunnel) if sent != vouched(tunnel.lead) => continue,
+                ReachedLeader::Leader(tunnel) => tunnel,
+                ReachedLeader::Itself => return Ok(ReachedLeader::Itself),
             };
             // Where both ports require a certificate, one that names no user may still come with a token.
             let has_shown_one =
-                sent.is_some() || self.requires_certificate() && admits(tunnel.lead, Login::CERTIFICATE);
-            if port == HttpPort::Admin && !has_shown_one && !admits(tunnel.lead, Login::ANONYMOUS) {
+                sent.is_some() || self.requires_certificate() && admits(tunnel.lead, LoginMethod::CERTIFICATE);
+            if port == HttpPort::Admin && !has_shown_one && !admits(tunnel.lead, LoginMethod::ANONYMOUS) {
                 return Err("the leader's admin port takes other client certificates: see admin.client_auth".to_owned());
             }
-            return Ok(Reached::Leader(tunnel));
+            return Ok(ReachedLeader::Leader(tunnel));
         }
         Err("the leader has changed while the request was held".to_owned())
     }
@@ -212,10 +215,10 @@ impl MemberPorts {
     /// The tunnel closes when the response is dropped, or when another broker leads.
     async fn forward(
         &self,
-        Tunnel { stream, lead }: Tunnel,
+        LeaderTunnel { stream, lead }: LeaderTunnel,
         request: Request<Incoming>,
     ) -> hyper::Result<Response<Incoming>> {
-        debug_assert!(matches!(lead, Lead::Other(_)), "a tunnel leads to another broker");
+        debug_assert!(matches!(lead, CurrentLeader::Other(_)), "a tunnel leads to another broker");
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
         let dialer = Arc::clone(&self.dialer);
         #[expect(clippy::disallowed_methods, reason = "it carries the response's body after this call")]

@@ -10,7 +10,7 @@ use oncelog_admin_api::{DEFAULT_LIMIT, MAX_LIMIT};
 use oncelog_engine::RecordLocation;
 use oncelog_engine::coordinator::describe::TxnFilter;
 use oncelog_engine::{Offset, SortedMap};
-use oncelog_payload::Filter as RecordFilter;
+use oncelog_payload::SearchFilter as RecordFilter;
 
 use super::ApiError;
 use crate::admin::history::query::HistoryQuery;

@@ -7,7 +7,7 @@ use hyper::{Response, StatusCode};
 use serde::Serialize;
 use tokio::sync::mpsc;
 
-use oncelog_admin_api::Problem;
+use oncelog_admin_api::ErrorBody;
 
 use crate::stream::Piece;
 
@@ -75,7 +75,7 @@ impl ApiError {
     }
 
     pub(super) fn response(self) -> FullResponse {
-        json(self.status, &Problem { error: self.sentence })
+        json(self.status, &ErrorBody { error: self.sentence })
     }
 
     pub fn internal(error: impl std::fmt::Display) -> Self {

@@ -1,6 +1,6 @@
 //! Who may end a transaction, on either port, and which transactions belong to a user of the console.
 
-use oncelog_admin_api::{Action, Transaction};
+use oncelog_admin_api::{TxnAction, TxnView};
 use oncelog_engine::TransactionalId;
 use oncelog_engine::access::{Operation, ResourceType};
 
@@ -11,13 +11,13 @@ pub(super) const CLIENT_ID: &str = "oncelog-console";
 const TRANSACTIONAL_IDS: u8 = 16;
 
 /// A Kafka client can perform both actions with InitProducerId (T-901), and an abort also with WriteTxnMarkers (T-909).
-pub(super) fn to_act(caller: &Caller, action: Action, id: &str) -> Result<(), ApiError> {
-    let by_markers = action == Action::Abort && caller.may_write_markers();
+pub(super) fn to_act(caller: &Caller, action: TxnAction, id: &str) -> Result<(), ApiError> {
+    let by_markers = action == TxnAction::Abort && caller.may_write_markers();
     caller.needs(if by_markers { Operation::Describe } else { Operation::Write }, ResourceType::TransactionalId, id)
 }
 
 /// Keeps console users from ending each other's transactions, even if one shared ACL covers all their ids.
-pub(super) fn to_end(caller: &Caller, txn: &Transaction) -> Result<(), ApiError> {
+pub(super) fn to_end(caller: &Caller, txn: &TxnView) -> Result<(), ApiError> {
     if is_consoles(txn) && !is_id_of(caller, &txn.transactional_id) && !caller.may_write_markers() {
         return Err(ApiError::forbidden("This transaction belongs to another user of the console."));
     }
@@ -37,6 +37,6 @@ pub(super) fn is_id_of(caller: &Caller, id: &str) -> bool {
     ids_of(caller).iter().any(|candidate| candidate.as_str() == id)
 }
 
-pub(super) fn is_consoles(txn: &Transaction) -> bool {
+pub(super) fn is_consoles(txn: &TxnView) -> bool {
     txn.client.as_ref().is_some_and(|client| client.client_id.as_deref() == Some(CLIENT_ID))
 }

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use oncelog_auth::{random, sha256};
 use oncelog_engine::SortedMap;
-use oncelog_engine::access::{Access, ScramCredential};
+use oncelog_engine::access::{AccessRules, ScramCredential};
 use oncelog_runtime::broker::Broker;
 
 const LIFETIME_MS: i64 = 12 * 3_600_000;
@@ -41,7 +41,7 @@ pub(super) struct Sessions(Mutex<SortedMap<[u8; 32], Arc<Session>>>);
 
 impl Sessions {
     /// Returns the secret of a new session. At a limit, the session that was used least recently ends.
-    pub(super) fn begin(&self, broker: &Broker, user: &str, checked: &Access) -> String {
+    pub(super) fn begin(&self, broker: &Broker, user: &str, checked: &AccessRules) -> String {
         let mut all = self.0.lock();
         all.retain(|_, session| session.is_valid(broker));
         let user_is_full = all.values().filter(|session| session.user == user).count() >= MAX_PER_USER;

@@ -4,7 +4,7 @@
 use std::ops::{ControlFlow, Range};
 
 use oncelog_engine::batch::RecordsError;
-use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::{Offset, SortedMap};
 
 use crate::marks::{Mark, Matching, Seen};
@@ -49,7 +49,7 @@ impl MarksAhead {
         self.records -= self.kept.remove(&partition).map_or(0, |kept| kept.marks.len());
         let room = (limits.records - self.records).min(limits.records / (self.kept.len() + 1));
         let mut marks = Vec::new();
-        for record in Contents::of(batch, limits.batch_bytes)?.records() {
+        for record in BatchContents::of(batch, limits.batch_bytes)?.records() {
             let record = record?;
             if offsets.contains(&record.offset) {
                 if visit(Seen::of(&record, declared)).is_break() {
@@ -74,17 +74,17 @@ impl MarksAhead {
 
 #[cfg(test)]
 mod tests {
-    use oncelog_engine::batch::build::{Batch, Record};
+    use oncelog_engine::batch::build::{BatchToWrite, RecordToWrite};
 
     use super::*;
 
     fn batch(records: usize) -> Vec<u8> {
         let record = |number: usize| {
             let key = Some(number.to_string().into_bytes());
-            Record { key, value: None, headers: Vec::new(), timestamp_ms: None }
+            RecordToWrite { key, value: None, headers: Vec::new(), timestamp_ms: None }
         };
-        let records: Vec<Record> = (0..records).map(record).collect();
-        Batch { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records }.encode().unwrap().to_vec()
+        let records: Vec<RecordToWrite> = (0..records).map(record).collect();
+        BatchToWrite { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records }.encode().unwrap().to_vec()
     }
 
     fn read(ahead: &mut MarksAhead, partition: i32, batch: &[u8], offsets: Range<Offset>) -> Option<Vec<Seen>> {

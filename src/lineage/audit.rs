@@ -2,10 +2,10 @@
 
 use std::ops::{ControlFlow, Range};
 
-use oncelog_client::history::{HistoryError, HistoryReader, Wanted};
+use oncelog_client::history::{HistoryError, HistoryReader, WantedOffsets};
 use oncelog_client::{ClientError, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::access::ResourceType;
-use oncelog_engine::history::Record;
+use oncelog_engine::history::HistoryRecord;
 use oncelog_engine::{Offset, SortedMap, SortedSet};
 
 use crate::marks::{Lack, Mark, Matching, Output, Records, Results, Seen};
@@ -105,7 +105,7 @@ async fn recall(
     history.seek(numbers.start);
     while let Some((number, record)) = history.next(&mut reader.cluster, numbers.end).await? {
         asker.tell(number, numbers);
-        if let Record::Entry(entry) = record {
+        if let HistoryRecord::Entry(entry) = record {
             audit.recall(&entry);
         }
     }
@@ -141,7 +141,7 @@ async fn fill(
     let upcoming = || {
         let ahead = history.into_iter().flat_map(HistoryReader::ahead).filter(|entry| entry.read.contains_key(group));
         let entries = entry.as_deref().into_iter().chain(ahead);
-        entries.flat_map(|entry| Wanted::read(entry, group).chain(Wanted::written(entry)))
+        entries.flat_map(|entry| WantedOffsets::read(entry, group).chain(WantedOffsets::written(entry)))
     };
     let mut room = reader.max_records;
     let count = reads.len();
@@ -154,7 +154,8 @@ async fn fill(
             Extent::All => offsets.start.max(offsets.end.saturating_sub_unsigned(most as u64)),
         };
         let Source { topic, topic_id, partition } = &**source;
-        let wanted = Wanted { topic, topic_id, partition: *partition, offsets: first..offsets.end, writer: None };
+        let wanted =
+            WantedOffsets { topic, topic_id, partition: *partition, offsets: first..offsets.end, writer: None };
         let mut seen: Vec<Seen> = Vec::new();
         let mut missing = reader
             .read_marks(&wanted, upcoming(), declared.as_ref(), &mut |marks| {
@@ -164,7 +165,7 @@ async fn fill(
             .await?;
         // A read that stops does not say whether only markers lay before its record.
         if let Some(offset) = seen.first().map(|seen| seen.offset).filter(|_| *extent == Extent::FirstRecord) {
-            let before = Wanted { offsets: first..offset, ..wanted.clone() };
+            let before = WantedOffsets { offsets: first..offset, ..wanted.clone() };
             if reader.read(&before, std::iter::empty(), &mut |_, _| ControlFlow::Continue(())).await?.is_none() {
                 missing = Some((offset..offsets.end, Lack::TooMany));
             }
@@ -180,7 +181,7 @@ async fn fill(
     let Some(entry) = entry.as_deref().filter(|_| *wants_results) else { return Ok(()) };
     *results = Results { outputs: Vec::new(), lack: unnamed_results(entry) };
     let most = reader.max_records;
-    for wanted in Wanted::written(entry) {
+    for wanted in WantedOffsets::written(entry) {
         let topic = Mark::of(wanted.topic);
         let missing = reader
             .read_marks(&wanted, upcoming(), declared.as_ref(), &mut |seen| {

@@ -5,11 +5,11 @@ use std::ops::{ControlFlow, Range};
 use bytes::Bytes;
 
 use oncelog_client::codes::{KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION};
-use oncelog_client::history::{Reached, SpanReader, Wanted};
-use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
-use oncelog_engine::batch::contents::{Contents, StoredRecord};
-use oncelog_engine::batch::{Header, RecordsError};
-use oncelog_engine::history::Entry;
+use oncelog_client::history::{ReadProgress, SpanReader, WantedOffsets};
+use oncelog_client::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName};
+use oncelog_engine::batch::contents::{BatchContents, StoredRecord};
+use oncelog_engine::batch::{BatchHeader, RecordsError};
+use oncelog_engine::history::HistoryEntry;
 use oncelog_engine::{Offset, SortedMap};
 
 use crate::ahead::{Limits, MarksAhead};
@@ -19,12 +19,12 @@ use crate::marks::{Lack, Mark, Matching, Seen};
 const RECORD_BYTES: usize = 160;
 
 pub(crate) type Missing = Option<(Range<Offset>, Lack)>;
-pub(crate) type Visit<'a> = dyn FnMut(&Header, &StoredRecord<'_>) -> ControlFlow<()> + 'a;
+pub(crate) type Visit<'a> = dyn FnMut(&BatchHeader, &StoredRecord<'_>) -> ControlFlow<()> + 'a;
 /// Gets a batch and the offsets that are left, and takes those that it has visited off them.
-type VisitBatch<'a> = dyn FnMut(&Header, &Bytes, &mut Range<Offset>) -> Result<ControlFlow<()>, RecordsError> + 'a;
+type VisitBatch<'a> = dyn FnMut(&BatchHeader, &Bytes, &mut Range<Offset>) -> Result<ControlFlow<()>, RecordsError> + 'a;
 
 pub struct Reader {
-    pub(crate) cluster: Cluster,
+    pub(crate) cluster: ClusterClient,
     spans: SpanReader,
     max_batch_bytes: usize,
     /// The most records that are held for one purpose.
@@ -36,7 +36,7 @@ pub struct Reader {
 
 impl Reader {
     /// An audit or a trace takes about `memory_bytes`. Connect with the client id of the history's readers.
-    pub fn new(cluster: Cluster, memory_bytes: usize) -> Self {
+    pub fn new(cluster: ClusterClient, memory_bytes: usize) -> Self {
         Self {
             cluster,
             spans: SpanReader::new(memory_bytes / 8),
@@ -50,13 +50,13 @@ impl Reader {
     /// Visits the records in their order. Those after a break count as too many.
     pub(crate) async fn read<'a>(
         &mut self,
-        wanted: &Wanted<'_>,
-        upcoming: impl Iterator<Item = Wanted<'a>>,
+        wanted: &WantedOffsets<'_>,
+        upcoming: impl Iterator<Item = WantedOffsets<'a>>,
         visit: &mut Visit<'_>,
     ) -> Result<Missing, ClientError> {
         let max_bytes = self.max_batch_bytes;
-        let mut visit_batch = |header: &Header, batch: &Bytes, left: &mut Range<Offset>| {
-            for record in Contents::of(batch, max_bytes)?.records() {
+        let mut visit_batch = |header: &BatchHeader, batch: &Bytes, left: &mut Range<Offset>| {
+            for record in BatchContents::of(batch, max_bytes)?.records() {
                 let record = record?;
                 if !left.contains(&record.offset) {
                     continue;
@@ -74,15 +74,15 @@ impl Reader {
     /// Works like [`Self::read`] for the marks of the records. `declared` must be the same in all calls.
     pub(crate) async fn read_marks<'a>(
         &mut self,
-        wanted: &Wanted<'_>,
-        upcoming: impl Iterator<Item = Wanted<'a>>,
+        wanted: &WantedOffsets<'_>,
+        upcoming: impl Iterator<Item = WantedOffsets<'a>>,
         declared: Option<&Matching>,
         visit: &mut dyn FnMut(Seen) -> ControlFlow<()>,
     ) -> Result<Missing, ClientError> {
         let key = (Mark::of(wanted.topic_id), wanted.partition);
         let limits = Limits { batch_bytes: self.max_batch_bytes, records: self.max_records };
         let mut ahead = std::mem::take(&mut self.ahead);
-        let mut visit_batch = |header: &Header, batch: &Bytes, left: &mut Range<Offset>| {
+        let mut visit_batch = |header: &BatchHeader, batch: &Bytes, left: &mut Range<Offset>| {
             let offsets = left.start.max(header.base_offset)..left.end.min(header.next_offset());
             ahead.visit(key, batch, offsets, declared, limits, &mut |seen| {
                 visit(seen)?;
@@ -97,8 +97,8 @@ impl Reader {
 
     async fn read_batches<'a>(
         &mut self,
-        wanted: &Wanted<'_>,
-        mut upcoming: impl Iterator<Item = Wanted<'a>>,
+        wanted: &WantedOffsets<'_>,
+        mut upcoming: impl Iterator<Item = WantedOffsets<'a>>,
         visit: &mut VisitBatch<'_>,
     ) -> Result<Missing, ClientError> {
         let key = (Mark::of(wanted.topic_id), wanted.partition);
@@ -113,13 +113,13 @@ impl Reader {
             }
             let first = left.offsets.start;
             let unreadable = match self.read_on(&mut left, &mut upcoming, visit).await {
-                Ok(Reached::End) => return Ok(cut),
-                Ok(Reached::Stopped) => {
+                Ok(ReadProgress::End) => return Ok(cut),
+                Ok(ReadProgress::Stopped) => {
                     return Ok(Some((cut.map_or(left.offsets.start, |_| start)..end, Lack::TooMany)));
                 }
-                Ok(Reached::Hidden | Reached::Open) => return Ok(Some((start..end, Lack::Hidden))),
-                Ok(Reached::Compacted) => return Ok(Some((start..end, Lack::Compacted))),
-                Ok(Reached::Gone) => match self.log(wanted.topic, wanted.topic_id, wanted.partition).await? {
+                Ok(ReadProgress::Hidden | ReadProgress::Open) => return Ok(Some((start..end, Lack::Hidden))),
+                Ok(ReadProgress::Compacted) => return Ok(Some((start..end, Lack::Compacted))),
+                Ok(ReadProgress::Gone) => match self.log(wanted.topic, wanted.topic_id, wanted.partition).await? {
                     Some(log) if log.start <= first => {
                         let worse = cut.map(|(_, lack)| lack).filter(|lack| *lack != Lack::Deleted);
                         return Ok(Some((start..end, worse.unwrap_or(Lack::Compacted))));
@@ -137,14 +137,14 @@ impl Reader {
     /// Takes the visited records off `left`.
     async fn read_on<'a>(
         &mut self,
-        left: &mut Wanted<'_>,
-        upcoming: impl Iterator<Item = Wanted<'a>>,
+        left: &mut WantedOffsets<'_>,
+        upcoming: impl Iterator<Item = WantedOffsets<'a>>,
         visit: &mut VisitBatch<'_>,
-    ) -> Result<Reached, ClientError> {
+    ) -> Result<ReadProgress, ClientError> {
         let wanted = left.clone();
         let mut failure = None;
         let mut take = |batch: &Bytes| {
-            let header = Header::read(batch).ok_or(RecordsError::Record);
+            let header = BatchHeader::read(batch).ok_or(RecordsError::Record);
             header.and_then(|header| visit(&header, batch, &mut left.offsets)).unwrap_or_else(|error| {
                 failure = Some(error).filter(|error| !matches!(error, RecordsError::OverBudget));
                 ControlFlow::Break(())
@@ -181,7 +181,7 @@ impl Reader {
 }
 
 /// Returns why the entry does not name all that its transaction wrote.
-pub(crate) fn unnamed_results(entry: &Entry) -> Option<Lack> {
+pub(crate) fn unnamed_results(entry: &HistoryEntry) -> Option<Lack> {
     let is_unknown = entry.wrote.values().flatten().any(|span| span.first.is_none() || span.end.is_none());
     entry.cut.then_some(Lack::TooMany).or(is_unknown.then_some(Lack::Damaged))
 }

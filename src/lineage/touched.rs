@@ -2,9 +2,9 @@
 
 use std::ops::{ControlFlow, Range};
 
-use oncelog_client::history::{HistoryReader, Wanted};
+use oncelog_client::history::{HistoryReader, WantedOffsets};
 use oncelog_engine::batch::contents::StoredRecord;
-use oncelog_engine::history::{Ended, Entry, Record, Spans};
+use oncelog_engine::history::{HistoryEntry, HistoryRecord, RecordedOutcome, TopicSpans};
 
 use crate::reader::{Reader, unnamed_results};
 use crate::{Asker, Failure};
@@ -15,7 +15,7 @@ pub struct Selection {
     pub id: Option<String>,
     pub prefix: String,
     pub client: Option<String>,
-    pub outcome: Option<Ended>,
+    pub outcome: Option<RecordedOutcome>,
     pub group: Option<String>,
     /// It must have read or written this topic.
     pub topic: Option<String>,
@@ -27,7 +27,7 @@ pub struct Selection {
 
 impl Selection {
     /// An entry that is cut may have any group and topic. The caller keeps to [`Self::numbers`].
-    pub fn matches(&self, entry: &Entry) -> bool {
+    pub fn matches(&self, entry: &HistoryEntry) -> bool {
         let has_group = |group: &String| entry.read.contains_key(group) || entry.moved.contains_key(group);
         let has_topic = |topic: &String| entry.read.values().chain([&entry.wrote]).any(|it| it.contains_key(topic));
         self.matches_id(&entry.id)
@@ -45,7 +45,7 @@ impl Selection {
         self.since_ms.is_none_or(|since| since <= unix_ms) && self.until_ms.is_none_or(|until| unix_ms <= until)
     }
 
-    pub fn matches_offsets(&self, group: &str, offsets: &Spans) -> bool {
+    pub fn matches_offsets(&self, group: &str, offsets: &TopicSpans) -> bool {
         self.group.as_ref().is_none_or(|wanted| wanted == group)
             && self.topic.as_ref().is_none_or(|topic| offsets.contains_key(topic))
     }
@@ -66,21 +66,22 @@ pub enum Touched {
 
 /// Gets the records of the selected transactions, and what is to be said about them.
 pub trait Taker {
-    fn take(&mut self, entry: &Entry, range: &Wanted<'_>, record: &StoredRecord<'_>) -> ControlFlow<()>;
+    fn take(&mut self, entry: &HistoryEntry, range: &WantedOffsets<'_>, record: &StoredRecord<'_>) -> ControlFlow<()>;
     /// The records are not all that were selected, or may be more.
     fn doubt(&mut self, sentence: &str);
 }
 
 /// Returns the entry's ranges of the selected group and topic. An input without a start is taken from 0.
-fn ranges<'a>(entry: &'a Entry, selection: &Selection, touched: Touched) -> Vec<Wanted<'a>> {
-    let mut all: Vec<Wanted<'a>> = Wanted::written(entry).filter(|_| touched == Touched::Results).collect();
+fn ranges<'a>(entry: &'a HistoryEntry, selection: &Selection, touched: Touched) -> Vec<WantedOffsets<'a>> {
+    let mut all: Vec<WantedOffsets<'a>> =
+        WantedOffsets::written(entry).filter(|_| touched == Touched::Results).collect();
     let is_read =
-        |(group, spans): &(&String, &Spans)| touched == Touched::Inputs && selection.matches_offsets(group, spans);
+        |(group, spans): &(&String, &TopicSpans)| touched == Touched::Inputs && selection.matches_offsets(group, spans);
     for (topic, spans) in entry.read.iter().filter(is_read).flat_map(|(_, spans)| spans) {
         let topic_id = entry.topic_ids.get(topic).map_or("", String::as_str);
         all.extend(spans.iter().map(|span| {
             let offsets = span.first.unwrap_or(0)..span.end.unwrap_or(0);
-            Wanted { topic, topic_id, partition: span.partition, offsets, writer: None }
+            WantedOffsets { topic, topic_id, partition: span.partition, offsets, writer: None }
         }));
     }
     all.retain(|range| selection.topic.as_ref().is_none_or(|topic| topic == range.topic));
@@ -111,16 +112,16 @@ pub async fn records(
     while let Some((number, record)) = history.next(&mut reader.cluster, numbers.end).await? {
         asker.tell(number, &numbers);
         match record {
-            Record::Entry(entry) if selection.matches(&entry) => {
+            HistoryRecord::Entry(entry) if selection.matches(&entry) => {
                 let source = Selected { number, entry: &entry, selection, touched };
                 if source.pass_on(reader, &history, taker).await?.is_break() {
                     return Ok(());
                 }
             }
-            Record::Gap(gap) => {
+            HistoryRecord::Gap(gap) => {
                 taker.doubt(&format!("transactions may be missing at number {number}, because {}", gap.explanation()));
             }
-            Record::Entry(_) | Record::Moved(_) | Record::Fenced(_) => {}
+            HistoryRecord::Entry(_) | HistoryRecord::Moved(_) | HistoryRecord::Fenced(_) => {}
         }
     }
     if numbers.end == all.end {
@@ -131,7 +132,7 @@ pub async fn records(
 
 struct Selected<'a> {
     number: i64,
-    entry: &'a Entry,
+    entry: &'a HistoryEntry,
     selection: &'a Selection,
     touched: Touched,
 }

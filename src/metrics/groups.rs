@@ -5,10 +5,10 @@ use std::iter::Sum;
 use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec, IntCounter, IntGauge};
 
-use oncelog_engine::group::share::Tally;
+use oncelog_engine::group::share::DeliveryTally;
 use oncelog_engine::{GroupId, SortedSet};
 
-use super::labels::{Delivery, GivenUpFate, GroupKind, KeptState, Label};
+use super::labels::{DeliveryResult, GivenUpFate, GroupKind, KeptState, Label};
 use super::series::{Counters, Gauges, Registrar};
 use super::topics::{CAP, OTHER};
 use super::{GroupState, LagTo, Metrics, count};
@@ -60,7 +60,7 @@ pub(super) struct Groups {
     lag: GaugeVec,
     held: GaugeVec,
     active: GaugeVec,
-    deliveries: Counters<Delivery>,
+    deliveries: Counters<DeliveryResult>,
     given_up: Counters<GivenUpFate>,
     owed_letters: IntGauge,
     types: Gauges<GroupKind>,
@@ -169,13 +169,16 @@ impl Groups {
 }
 
 impl Metrics {
-    pub fn deliveries_ended(&self, Tally { accepted, released, rejected, abandoned, exhausted }: Tally) {
+    pub fn deliveries_ended(
+        &self,
+        DeliveryTally { accepted, released, rejected, abandoned, exhausted }: DeliveryTally,
+    ) {
         for (outcome, records) in [
-            (Delivery::Accepted, accepted),
-            (Delivery::Released, released),
-            (Delivery::Rejected, rejected),
-            (Delivery::Abandoned, abandoned),
-            (Delivery::Exhausted, exhausted),
+            (DeliveryResult::Accepted, accepted),
+            (DeliveryResult::Released, released),
+            (DeliveryResult::Rejected, rejected),
+            (DeliveryResult::Abandoned, abandoned),
+            (DeliveryResult::Exhausted, exhausted),
         ] {
             self.groups.deliveries.add(outcome, records);
         }

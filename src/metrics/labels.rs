@@ -80,7 +80,7 @@ labels! {
     }
 
     /// The authentication mechanism.
-    Credential {
+    CredentialKind {
         Plain = "plain",
         ScramSha256 = "scram_sha_256",
         ScramSha512 = "scram_sha_512",
@@ -99,7 +99,7 @@ labels! {
     }
 
     /// How the delivery of a record to a share group ended.
-    Delivery {
+    DeliveryResult {
         Accepted = "accepted",
         Released = "released",
         Rejected = "rejected",
@@ -132,7 +132,7 @@ labels! {
     }
 
     /// The quota that a client exceeded.
-    Quota {
+    QuotaLabel {
         Produce = "producer_byte_rate",
         Fetch = "consumer_byte_rate",
     }
@@ -247,7 +247,7 @@ labels! {
     }
 
     /// A phase of a commit or abort.
-    Phase {
+    CommitPhase {
         /// From the request until the decision is stored. Partitions are sealed, and a commit's records are synced.
         Prepare = "prepare",
         /// From the stored decision until all markers that the response waits for are written.
@@ -257,13 +257,13 @@ labels! {
     }
 
     /// The coordinator's verdict on a transactional write for which the partition had no grant.
-    Verified {
+    VerifyResult {
         Ok = "ok",
         Refused = "refused",
     }
 
     /// An invariant violation, which always indicates a bug.
-    Invariant {
+    InvariantLabel {
         /// A log has an open transaction that the coordinator does not know.
         OrphanTransaction = "orphan_transaction",
         /// A last stable offset is above the high watermark.

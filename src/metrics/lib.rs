@@ -59,10 +59,10 @@ pub use cluster::ClusterGauges;
 pub use groups::{GroupGauges, GroupLag};
 pub use ids::{MAX_NAMED_IDS, OldTransaction};
 pub use labels::{
-    AuthenticationResult, BucketBytes, BucketOperation, CallResult, ConnectionRefusal, Credential, Delivery,
-    DeniedResource, EndReason, FaultKind, FencingReason, FollowerResult, GivenUpFate, GroupKind, GroupState, Invariant,
-    KeptState, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota, SampledPart,
-    SequenceError, ServiceProblem, SyncedFile, TransactionState, Verified,
+    AuthenticationResult, BucketBytes, BucketOperation, CallResult, CommitPhase, ConnectionRefusal, CredentialKind,
+    DeliveryResult, DeniedResource, EndReason, FaultKind, FencingReason, FollowerResult, GivenUpFate, GroupKind,
+    GroupState, InvariantLabel, KeptState, LagTo, MarkerError, MarkerResult, OperatorAction, PreviousClient,
+    QuotaLabel, SampledPart, SequenceError, ServiceProblem, SyncedFile, TransactionState, VerifyResult,
 };
 pub use security::CertificateExpiry;
 pub use services::ServiceGauges;

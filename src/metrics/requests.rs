@@ -8,7 +8,7 @@ use prometheus::{Error, Histogram, IntCounter, IntCounterVec};
 use oncelog_engine::Refusal;
 
 use super::series::{Counters, Histograms, Registrar};
-use super::{BUCKETS, DeniedResource, LONG_BUCKETS, Metrics, Quota, seconds};
+use super::{BUCKETS, DeniedResource, LONG_BUCKETS, Metrics, QuotaLabel, seconds};
 
 /// The `api` label for an unsupported API key.
 const UNKNOWN: &str = "unknown";
@@ -33,7 +33,7 @@ pub(super) struct Requests {
     late: IntCounterVec,
     queue: Histogram,
     denials: Counters<DeniedResource>,
-    throttled: Histograms<Quota>,
+    throttled: Histograms<QuotaLabel>,
 }
 
 impl Requests {
@@ -116,7 +116,7 @@ impl Metrics {
     }
 
     /// Records a throttle time that was imposed on a client.
-    pub fn throttled(&self, quota: Quota, throttle_ms: i32) {
+    pub fn throttled(&self, quota: QuotaLabel, throttle_ms: i32) {
         self.requests.throttled.observe(quota, seconds(throttle_ms.into()));
     }
 

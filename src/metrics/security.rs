@@ -2,13 +2,13 @@
 
 use prometheus::{Error, Gauge, GaugeVec};
 
-use super::labels::{AuthenticationResult, ConnectionRefusal, Credential};
+use super::labels::{AuthenticationResult, ConnectionRefusal, CredentialKind};
 use super::series::{Counters, Registrar};
 use super::{Metrics, seconds};
 
 #[derive(Debug)]
 pub(super) struct Security {
-    authentications: Counters<(Credential, AuthenticationResult)>,
+    authentications: Counters<(CredentialKind, AuthenticationResult)>,
     refused: Counters<ConnectionRefusal>,
     expiry: GaugeVec,
 }
@@ -40,7 +40,7 @@ impl CertificateExpiry {
 }
 
 impl Metrics {
-    pub fn authenticated(&self, credential: Credential, result: AuthenticationResult) {
+    pub fn authenticated(&self, credential: CredentialKind, result: AuthenticationResult) {
         self.security.authentications.inc((credential, result));
     }
 

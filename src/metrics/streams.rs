@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec};
 
 use oncelog_engine::GroupId;
-use oncelog_engine::group::streams::{NotReady, Role, TaskCounts};
+use oncelog_engine::group::streams::{NotReady, TaskCounts, TaskRole};
 
 use super::Metrics;
 use super::groups::is_label;
@@ -45,7 +45,7 @@ impl Streams {
 
     #[expect(clippy::cast_precision_loss, reason = "a gauge is a float")]
     fn add(&self, group: &str, counts: &TaskCounts) -> Result<(), Error> {
-        for (role, tasks) in [(Role::Active, counts.active), (Role::Standby, counts.standby)] {
+        for (role, tasks) in [(TaskRole::Active, counts.active), (TaskRole::Standby, counts.standby)] {
             self.tasks.get_metric_with_label_values(&[group, role.name()])?.add(tasks as f64);
         }
         self.standby_lag.get_metric_with_label_values(&[group])?.add(counts.standby_lag as f64);

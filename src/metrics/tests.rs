@@ -1,4 +1,4 @@
-use oncelog_engine::group::share::Tally;
+use oncelog_engine::group::share::DeliveryTally;
 use oncelog_engine::{GroupId, Outcome, Refusal, SortedMap, SortedSet, TopicName};
 
 use super::topics::{CAP, OTHER};
@@ -106,9 +106,9 @@ fn moved(table: &[(Update, &str)]) {
 fn each_event_updates_its_series() {
     let table: &[(Update, &str)] = &[
         (|m| m.fenced(FencingReason::InitProducerId), "oncelog_fencing_events_total{reason=\"init_producer_id\"}"),
-        (|m| m.throttled(Quota::Fetch, 1), "oncelog_throttle_seconds_count{quota=\"consumer_byte_rate\"}"),
+        (|m| m.throttled(QuotaLabel::Fetch, 1), "oncelog_throttle_seconds_count{quota=\"consumer_byte_rate\"}"),
         (
-            |m| m.deliveries_ended(Tally { exhausted: 1, ..Tally::default() }),
+            |m| m.deliveries_ended(DeliveryTally { exhausted: 1, ..DeliveryTally::default() }),
             "oncelog_share_deliveries_total{outcome=\"exhausted\"}",
         ),
         (|m| m.records_given_up(GivenUpFate::Dropped, 1), "oncelog_share_given_up_total{fate=\"dropped\"}"),
@@ -141,17 +141,17 @@ fn each_event_updates_its_series() {
             "oncelog_transaction_marker_writes_total{result=\"ok\",type=\"commit\"}",
         ),
         (
-            |m| m.phase(Phase::Markers, Duration::ZERO),
+            |m| m.phase(CommitPhase::Markers, Duration::ZERO),
             "oncelog_transaction_commit_phase_seconds_count{phase=\"markers\"}",
         ),
         (
-            |m| m.verified(Verified::Refused, Duration::ZERO),
+            |m| m.verified(VerifyResult::Refused, Duration::ZERO),
             "oncelog_transaction_verifications_total{result=\"refused\"}",
         ),
         (|m| m.request_queued(Duration::ZERO), "oncelog_request_queue_seconds_count"),
         (|m| m.coordinator_refused(), "oncelog_transaction_log_append_retries_total"),
         (
-            |m| m.invariant_violated(Invariant::WatermarkMovedBack),
+            |m| m.invariant_violated(InvariantLabel::WatermarkMovedBack),
             "oncelog_invariant_violations_total{invariant=\"watermark_moved_back\"}",
         ),
         (|m| m.fault(FaultKind::LoseAnswer), "oncelog_faults_total{fault=\"lose_answer\"}"),

@@ -9,8 +9,8 @@ use oncelog_engine::Outcome;
 use super::labels::Label;
 use super::series::{Counters, Gauges, Histograms, Registrar};
 use super::{
-    BUCKETS, EndReason, FaultKind, FencingReason, Invariant, LONG_BUCKETS, MarkerError, MarkerResult, Metrics,
-    OperatorAction, Phase, PreviousClient, SequenceError, TransactionState, Verified, count, seconds,
+    BUCKETS, CommitPhase, EndReason, FaultKind, FencingReason, InvariantLabel, LONG_BUCKETS, MarkerError, MarkerResult,
+    Metrics, OperatorAction, PreviousClient, SequenceError, TransactionState, VerifyResult, count, seconds,
 };
 
 #[derive(Debug)]
@@ -31,14 +31,14 @@ pub(super) struct Transactions {
     states: Gauges<TransactionState>,
     completed: Counters<(Outcome, EndReason)>,
     duration: Histograms<Outcome>,
-    phases: Histograms<Phase>,
+    phases: Histograms<CommitPhase>,
     markers_pending: IntGauge,
     marker_oldest: Gauge,
     marker_writes: Counters<(Outcome, MarkerResult)>,
     marker_retries: Counters<MarkerError>,
     pending_offsets: IntGauge,
     coordinator_refused: IntCounter,
-    invariants: Counters<Invariant>,
+    invariants: Counters<InvariantLabel>,
     operator: Counters<OperatorAction>,
     faults: Counters<FaultKind>,
 }
@@ -49,7 +49,7 @@ pub(super) struct Producers {
     takeovers: Counters<PreviousClient>,
     duplicates: IntCounter,
     sequence_errors: Counters<SequenceError>,
-    verified: Counters<Verified>,
+    verified: Counters<VerifyResult>,
     verification: Histogram,
     unguarded_offsets: IntCounter,
     overtaken: IntCounter,
@@ -127,7 +127,7 @@ impl Metrics {
     }
 
     /// Records the coordinator's verification of a write for which the partition had no grant.
-    pub fn verified(&self, result: Verified, took: Duration) {
+    pub fn verified(&self, result: VerifyResult, took: Duration) {
         self.producers.verified.inc(result);
         self.producers.verification.observe(took.as_secs_f64());
     }
@@ -142,7 +142,7 @@ impl Metrics {
     }
 
     /// Records the duration of one phase of a commit or abort.
-    pub fn phase(&self, phase: Phase, took: Duration) {
+    pub fn phase(&self, phase: CommitPhase, took: Duration) {
         self.transactions.phases.observe(phase, took.as_secs_f64());
     }
 
@@ -159,7 +159,7 @@ impl Metrics {
         self.transactions.coordinator_refused.inc();
     }
 
-    pub fn invariant_violated(&self, invariant: Invariant) {
+    pub fn invariant_violated(&self, invariant: InvariantLabel) {
         self.transactions.invariants.inc(invariant);
     }
 

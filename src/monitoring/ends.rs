@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use oncelog_engine::{PartitionId, SortedMap, SortedSet};
 use oncelog_runtime::broker::log_ends::LogEnds;
 
-use super::Monitor;
+use super::BrokerMonitor;
 
 /// How many partitions are opened concurrently to find their end offsets.
 const OPENED_AT_ONCE: usize = 4;
@@ -25,7 +25,7 @@ pub(super) struct EndsCache {
     queued: watch::Sender<SortedSet<PartitionId>>,
 }
 
-impl Monitor {
+impl BrokerMonitor {
     /// Opens the queued partitions, a few at a time.
     pub(super) async fn open_queued_partitions(&self) {
         let mut queued = self.ends_cache.queued.subscribe();

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use oncelog_admin_api::{FaultView, Finding, FindingKind, FoundOffset, ProbeReport};
+use oncelog_admin_api::{FaultView, FoundOffset, ProbeFinding, ProbeFindingKind, ProbeReport};
 use oncelog_engine::group::GroupType;
-use oncelog_engine::probe::{Probe, SentOffset, Trial, Verdict};
+use oncelog_engine::probe::{AbortProbe, ProbeTrial, ProbeVerdict, SentOffset};
 use oncelog_engine::{GroupId, Now, Refusal};
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::owners::faults::{ActiveFault, Fault, RequestPattern};
+use oncelog_runtime::owners::faults::{ActiveFault, InjectedFault, RequestPattern};
 use oncelog_runtime::waiting::futures::blocking;
 use oncelog_wire::{Api, codes};
 
@@ -18,10 +18,10 @@ pub fn fault_view(active: ActiveFault, now: Now) -> FaultView {
     let ActiveFault { number, fault, left, until_mono_ms, operator, .. } = active;
     let name = fault.name();
     let (requests, code) = match fault {
-        Fault::HoldMarkers { id, .. } => (Err(id), None),
-        Fault::LoseAnswer(requests) => (Ok(requests), None),
-        Fault::Error(requests, code) => (Ok(requests), Some(code)),
-        Fault::DiskFull | Fault::FailMarkers => (Err(None), None),
+        InjectedFault::HoldMarkers { id, .. } => (Err(id), None),
+        InjectedFault::LoseAnswer(requests) => (Ok(requests), None),
+        InjectedFault::Error(requests, code) => (Ok(requests), Some(code)),
+        InjectedFault::DiskFull | InjectedFault::FailMarkers => (Err(None), None),
     };
     let (api, transactional_id, client_id) = match requests {
         Ok(RequestPattern { api, transactional_id, client_id }) => (Api::from_key(api), transactional_id, client_id),
@@ -61,35 +61,41 @@ pub async fn probe_report(broker: &Arc<Broker>) -> Result<Option<ProbeReport>, R
 }
 
 /// This function blocks on disk reads.
-fn judge(broker: &Broker, probe: Probe) -> ProbeReport {
+fn judge(broker: &Broker, probe: AbortProbe) -> ProbeReport {
     let is_complete = !probe.is_full();
     let mut findings = Vec::new();
     for (group, trial) in probe.closed.into_iter().chain(probe.open) {
         let mut add =
             |kind, fails, offsets: &[SentOffset]| findings.push(finding(kind, fails, &group, &trial, offsets));
         let (verdict, fails) = match trial.verdict() {
-            Verdict::Retried => (FindingKind::Retried, false),
-            Verdict::Skipped => (FindingKind::Skipped, true),
-            Verdict::Stopped => (FindingKind::Stopped, false),
-            Verdict::RestartSkips => (FindingKind::Stopped, true),
-            Verdict::Untested => (FindingKind::Untested, false),
+            ProbeVerdict::Retried => (ProbeFindingKind::Retried, false),
+            ProbeVerdict::Skipped => (ProbeFindingKind::Skipped, true),
+            ProbeVerdict::Stopped => (ProbeFindingKind::Stopped, false),
+            ProbeVerdict::RestartSkips => (ProbeFindingKind::Stopped, true),
+            ProbeVerdict::Untested => (ProbeFindingKind::Untested, false),
         };
         add(verdict, fails, &trial.aborted_work());
         if trial.overtaken.is_some() {
-            add(FindingKind::Overtaken, true, trial.overtaken.as_slice());
+            add(ProbeFindingKind::Overtaken, true, trial.overtaken.as_slice());
         } else if trial.echoed.is_some() {
-            add(FindingKind::AutomaticCommits, false, trial.echoed.as_slice());
+            add(ProbeFindingKind::AutomaticCommits, false, trial.echoed.as_slice());
         }
         let staged: Vec<SentOffset> = trial.staged.values().cloned().collect();
         if !staged.is_empty() && staged.iter().all(|sent| broker.is_last_record(sent.part, sent.offset)) {
-            add(FindingKind::MissingPlusOne, trial.wrote_again, &staged);
+            add(ProbeFindingKind::MissingPlusOne, trial.wrote_again, &staged);
         }
     }
     let failed = findings.iter().any(|found| found.fails);
     ProbeReport { failed, is_complete, findings }
 }
 
-fn finding(kind: FindingKind, fails: bool, group: &GroupId, trial: &Trial, offsets: &[SentOffset]) -> Finding {
+fn finding(
+    kind: ProbeFindingKind,
+    fails: bool,
+    group: &GroupId,
+    trial: &ProbeTrial,
+    offsets: &[SentOffset],
+) -> ProbeFinding {
     let client_id = trial.client.as_ref().and_then(|client| client.client_id.clone());
     let who = match &client_id {
         Some(client_id) => format!("group {group:?} (client {client_id:?})"),
@@ -102,7 +108,7 @@ fn finding(kind: FindingKind, fails: bool, group: &GroupId, trial: &Trial, offse
         committed_offset: sent.committed,
     };
     let message = message(kind, fails, trial, &who, offsets);
-    Finding {
+    ProbeFinding {
         kind,
         fails,
         group_id: group.to_string(),
@@ -112,47 +118,49 @@ fn finding(kind: FindingKind, fails: bool, group: &GroupId, trial: &Trial, offse
     }
 }
 
-fn message(kind: FindingKind, fails: bool, trial: &Trial, who: &str, offsets: &[SentOffset]) -> String {
+fn message(kind: ProbeFindingKind, fails: bool, trial: &ProbeTrial, who: &str, offsets: &[SentOffset]) -> String {
     let at = places(offsets, |sent| format!("offset {}", sent.offset));
     let input = places(offsets, |sent| match sent.offset.saturating_sub(1) {
         last if last == sent.committed => format!("offset {last}"),
         last => format!("offsets {} to {last}", sent.committed),
     });
     match kind {
-        FindingKind::Retried => format!("retried: {who} went back to the input of an aborted transaction: {input}."),
-        FindingKind::Skipped if trial.lacks_results() => format!(
+        ProbeFindingKind::Retried => {
+            format!("retried: {who} went back to the input of an aborted transaction: {input}.")
+        }
+        ProbeFindingKind::Skipped if trial.lacks_results() => format!(
             "skipped: {who} committed the offsets of an aborted transaction without all of its results: {input}. After an \
              abort, seek back to the committed offsets, and send an offset only with or after the results of its input."
         ),
-        FindingKind::Skipped => format!(
+        ProbeFindingKind::Skipped => format!(
             "skipped: {who} went on without the input of an aborted transaction: {input}. After an abort, seek back to \
              the committed offsets. If the consumer cannot seek, as in Sarama's groups, end its session and consume again."
         ),
-        FindingKind::Stopped if fails => format!(
+        ProbeFindingKind::Stopped if fails => format!(
             "stopped: {who} did not go on after an aborted transaction, and a restart would skip its input: {input}. The \
              group has no committed offset there, and began at the end. Set auto.offset.reset=earliest."
         ),
-        FindingKind::Stopped => format!(
+        ProbeFindingKind::Stopped => format!(
             "stopped: {who} did not go on after an aborted transaction: {input}. That is safe if something restarts \
              the program; otherwise, seek back to the committed offsets after an abort."
         ),
-        FindingKind::Untested => format!(
+        ProbeFindingKind::Untested => format!(
             "untested: {who} moved no offset in a transaction. If it writes results to Kafka, send its offsets in \
              their transaction."
         ),
-        FindingKind::Overtaken => format!(
+        ProbeFindingKind::Overtaken => format!(
             "warning: in {who}, a plain commit overtook the transaction with {at}, so a crash would have lost input. \
              Set enable.auto.commit=false, and commit offsets only in the transaction."
         ),
-        FindingKind::AutomaticCommits => format!(
+        ProbeFindingKind::AutomaticCommits => format!(
             "hint: automatic commits seem to be on in {who}, which committed {at} again outside its transaction. Set \
              enable.auto.commit=false."
         ),
-        FindingKind::MissingPlusOne if fails => format!(
+        ProbeFindingKind::MissingPlusOne if fails => format!(
             "warning: the +1 is missing in {who}, which committed results without moving its offsets, and would read its \
              last records again: {at}. Send the offset of the last processed record plus one."
         ),
-        FindingKind::MissingPlusOne => format!(
+        ProbeFindingKind::MissingPlusOne => format!(
             "hint: the +1 seems to be missing in {who}, which would read its last records again: {at}. Send the \
              offset of the last processed record plus one."
         ),

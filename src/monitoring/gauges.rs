@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use oncelog_engine::{Offset, PartitionId, SortedMap, TopicName};
 use oncelog_metrics::{
-    GroupState, HeldBack, Invariant, LogSizes, LostCommits, OpenTransactions, StableLag, TransactionState,
+    GroupState, HeldBack, InvariantLabel, LogSizes, LostCommits, OpenTransactions, StableLag, TransactionState,
 };
 use oncelog_runtime::messages::CoordinatorGauges;
-use oncelog_runtime::owners::partition::published::{Availability, Published, held_ms, holds_back};
+use oncelog_runtime::owners::partition::published::{Availability, PartitionView, held_ms, holds_back};
 
-use super::Monitor;
+use super::BrokerMonitor;
 use super::services::LabeledGroups;
 
 /// Kafka counts a transaction as late once it exceeds the maximum timeout by this much (KIP-664).
@@ -23,7 +23,7 @@ struct PartitionTotals {
     sizes: LogSizes,
 }
 
-impl Monitor {
+impl BrokerMonitor {
     /// Sets the gauges that need nothing but memory. `high_watermarks` are those of the last sample.
     pub(super) fn set_local_gauges(&self, high_watermarks: &mut SortedMap<PartitionId, Offset>) {
         self.broker.metrics().set_ready(self.broker.readiness().ready);
@@ -110,7 +110,7 @@ impl Monitor {
 
     /// Returns whether the partition has an open transaction that the broker should have aborted. A replay may take
     /// any time.
-    pub(super) fn is_late(&self, part: PartitionId, view: &Published, wall_ms: i64) -> bool {
+    pub(super) fn is_late(&self, part: PartitionId, view: &PartitionView, wall_ms: i64) -> bool {
         let max_timeout_ms = self.config.transactions.longest_timeout_ms();
         let serves_since_ms = self.started_wall_ms.max(self.broker.router().coordinator.stalls.paused_until_wall_ms());
         view.oldest_open.is_some_and(|open| is_overdue(open.started_wall_ms, serves_since_ms, max_timeout_ms, wall_ms))
@@ -119,19 +119,23 @@ impl Monitor {
 
     /// Checks that no last stable offset exceeds its high watermark, and that no high watermark fell since the last
     /// sample.
-    fn check_invariants(&self, before: &mut SortedMap<PartitionId, Offset>, ends: &SortedMap<PartitionId, Published>) {
+    fn check_invariants(
+        &self,
+        before: &mut SortedMap<PartitionId, Offset>,
+        ends: &SortedMap<PartitionId, PartitionView>,
+    ) {
         for (part, view) in ends {
             if view.last_stable > view.high_watermark {
-                self.violated(Invariant::StableAboveWatermark, *part, view);
+                self.violated(InvariantLabel::StableAboveWatermark, *part, view);
             }
             if before.get(part).is_some_and(|high_watermark| *high_watermark > view.high_watermark) {
-                self.violated(Invariant::WatermarkMovedBack, *part, view);
+                self.violated(InvariantLabel::WatermarkMovedBack, *part, view);
             }
         }
         *before = ends.iter().map(|(part, view)| (*part, view.high_watermark)).collect();
     }
 
-    fn violated(&self, invariant: Invariant, part: PartitionId, view: &Published) {
+    fn violated(&self, invariant: InvariantLabel, part: PartitionId, view: &PartitionView) {
         self.broker.metrics().invariant_violated(invariant);
         tracing::error!(
             ?invariant,
@@ -198,7 +202,7 @@ fn is_overdue(began_wall_ms: i64, broker_started_wall_ms: i64, max_timeout_ms: i
     timed_ms > max_timeout_ms.saturating_add(LATE_GRACE_MS)
 }
 
-fn widen(lag: &mut StableLag, view: &Published, records: i64, wall_ms: i64) {
+fn widen(lag: &mut StableLag, view: &PartitionView, records: i64, wall_ms: i64) {
     lag.records = lag.records.max(records);
     if holds_back(view) {
         let behind = Duration::from_millis(u64::try_from(held_ms(view, wall_ms)).unwrap_or(0));

@@ -14,7 +14,7 @@ use oncelog_runtime::broker::group_lags::{READ_BUDGET, behind, lag_of};
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::waiting::futures::blocking;
 
-use super::Monitor;
+use super::BrokerMonitor;
 use super::services::LabeledGroups;
 
 /// A group without members counts as active for this long after its last commit.
@@ -53,7 +53,7 @@ impl GroupOffsets {
     }
 }
 
-impl Monitor {
+impl BrokerMonitor {
     /// Sets the group lag gauges, and returns the groups that have their own series. Returns `None` if the coordinator
     /// does not reply, as during shutdown.
     pub(super) async fn set_lag_gauges(&self) -> Option<LabeledGroups> {

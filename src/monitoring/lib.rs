@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use tokio::sync::{Mutex, watch};
 
-use oncelog_broker::telemetry::Traces;
+use oncelog_broker::telemetry::BrokerTracer;
 use oncelog_config::Config;
 use oncelog_runtime::broker::Broker;
 
@@ -32,10 +32,10 @@ pub use scrapes::{RenderedMetrics, render};
 pub use transactions::{is_visible, named};
 
 /// Watches one run of a broker. A sample calls `gauges`, `lags` and then `services`, and `watchdog` runs on a timer.
-pub struct Monitor {
+pub struct BrokerMonitor {
     broker: Arc<Broker>,
     config: Arc<Config>,
-    traces: Option<Arc<Traces>>,
+    traces: Option<Arc<BrokerTracer>>,
     pub started_wall_ms: i64,
     pub replays: RunningReplays,
     ends_cache: ends::EndsCache,
@@ -43,8 +43,8 @@ pub struct Monitor {
     services: Arc<Mutex<services::ServiceWatch>>,
 }
 
-impl Monitor {
-    pub fn new(broker: Arc<Broker>, config: Arc<Config>, traces: Option<Arc<Traces>>) -> Self {
+impl BrokerMonitor {
+    pub fn new(broker: Arc<Broker>, config: Arc<Config>, traces: Option<Arc<BrokerTracer>>) -> Self {
         Self {
             started_wall_ms: broker.clock().wall_ms(),
             broker,

@@ -5,12 +5,12 @@ use oncelog_engine::{Now, SortedSet};
 use oncelog_metrics::{MAX_NAMED_IDS, OldTransaction};
 use oncelog_runtime::owners::partition::published::holds_back;
 
-use super::Monitor;
+use super::BrokerMonitor;
 
 /// Healthy transactions end sooner, so their ids never become series.
 const MIN_AGE_MS: i64 = 10_000;
 
-impl Monitor {
+impl BrokerMonitor {
     pub(super) async fn set_named_ids(&self, oldest_age_ms: i64) {
         if !self.config.has_ids_in_metrics() {
             return;

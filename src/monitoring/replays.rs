@@ -5,15 +5,15 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 
 use oncelog_engine::PartitionId;
-use oncelog_engine::coordinator::unfinished::Numbered;
+use oncelog_engine::coordinator::unfinished::NumberedTxn;
 
 /// The lost commits that requests are replaying now.
 #[derive(Default)]
-pub struct RunningReplays(Mutex<Vec<Weak<Numbered>>>);
+pub struct RunningReplays(Mutex<Vec<Weak<NumberedTxn>>>);
 
 impl RunningReplays {
     /// The replay counts as running until the result is dropped.
-    pub fn begin(&self, lost: &Numbered) -> Arc<Numbered> {
+    pub fn begin(&self, lost: &NumberedTxn) -> Arc<NumberedTxn> {
         let running = Arc::new(lost.clone());
         let mut all = self.0.lock();
         all.retain(|earlier| earlier.strong_count() > 0);
@@ -21,7 +21,7 @@ impl RunningReplays {
         running
     }
 
-    pub fn any(&self, matches: impl Fn(&Numbered) -> bool) -> bool {
+    pub fn any(&self, matches: impl Fn(&NumberedTxn) -> bool) -> bool {
         self.0.lock().iter().filter_map(Weak::upgrade).any(|running| matches(&running))
     }
 

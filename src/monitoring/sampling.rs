@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use oncelog_engine::SortedMap;
 use oncelog_metrics::SampledPart;
 
-use crate::Monitor;
+use crate::BrokerMonitor;
 use crate::scrapes::{RenderedMetrics, Scrapes, render};
 
 /// How long a scrape waits for a sample. It covers the bounded waits of `lags` for partitions and their records.
@@ -87,7 +87,7 @@ impl Sampler {
     }
 }
 
-impl Monitor {
+impl BrokerMonitor {
     pub async fn scrape(&self) -> RenderedMetrics {
         let Sampling { scrapes, samplers: [partitions, coordinator, history], shown } = &self.sampling;
         let metrics = self.broker.metrics();

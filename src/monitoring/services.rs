@@ -11,18 +11,18 @@ use tokio::time::{Instant, timeout};
 
 use oncelog_engine::access::Permissions;
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::coordinator::diagnosis::{Diagnosis, Lag, Lags};
+use oncelog_engine::coordinator::diagnosis::{Diagnosis, PartitionLag, PartitionLags};
 use oncelog_engine::coordinator::offsets::GroupProgress;
 use oncelog_engine::group::GroupType;
 use oncelog_engine::{GroupId, Now, Offset, PartitionId, SortedMap, SortedSet, TopicName};
 use oncelog_metrics::{SampledPart, ServiceGauges};
 use oncelog_runtime::broker::group_lags::{READ_BUDGET, lag_with_age};
 use oncelog_runtime::broker::log_ends::LogEnds;
-use oncelog_runtime::owners::partition::readable::Readable;
+use oncelog_runtime::owners::partition::readable::ReadableLog;
 use oncelog_runtime::reading::next_record::NextRecord;
 use oncelog_runtime::waiting::futures::blocking;
 
-use super::Monitor;
+use super::BrokerMonitor;
 
 /// How long one sample searches for records. The next one goes on, and begins with the groups that were left out.
 const SEARCH_BUDGET: Duration = Duration::from_millis(200);
@@ -66,13 +66,13 @@ struct SampledPartition {
     ends: LogEnds,
     is_held_long: bool,
     /// It is `None` if the partition is not open.
-    log: Option<Readable>,
+    log: Option<ReadableLog>,
     /// The searches of the last sample, and those that this one has needed.
     earlier: Searches,
     searches: Searches,
 }
 
-impl Monitor {
+impl BrokerMonitor {
     /// A read that waits for the bucket must not hold up the sample, which then shows the values of the one before.
     pub(super) async fn set_service_gauges(self: &Arc<Self>, services: LabeledGroups, began: Instant) {
         let Ok(mut watch) = Arc::clone(&self.services).try_lock_owned() else { return };
@@ -162,8 +162,8 @@ impl Monitor {
         catalog: &Catalog,
         now: Now,
         deadline: Instant,
-    ) -> (Lags, Vec<(TopicName, i64)>) {
-        let mut lags = Lags::new();
+    ) -> (PartitionLags, Vec<(TopicName, i64)>) {
+        let mut lags = PartitionLags::new();
         let mut ages: SortedMap<TopicName, Option<i64>> = SortedMap::new();
         let mut offsets = group.offsets.iter().peekable();
         for part in group.parts_read(catalog) {
@@ -171,7 +171,7 @@ impl Monitor {
             while offsets.next_if(|(other, _)| **other < part).is_some() {}
             let seen = offsets.next_if(|(other, _)| **other == part).map(|(_, seen)| seen);
             let Some(place) = places.get_mut(&part) else {
-                lags.insert(part, Lag::default());
+                lags.insert(part, PartitionLag::default());
                 continue;
             };
             let SampledPartition { ends, is_held_long, log, earlier, searches, .. } = place;

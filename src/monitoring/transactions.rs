@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use oncelog_admin_api::{
-    AbortCause, BlockedPartition, Client, Holder, Page, PastAbort, TakenOver, TopicPartition, Transaction,
+    AbortCause, BlockedPartition, BlockingTxn, ListPage, PastAbort, TakenOver, TopicPartition, TxnClientView, TxnView,
 };
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Catalog;
@@ -11,18 +11,18 @@ use oncelog_engine::coordinator::clients::{LastAbort, LastClient};
 use oncelog_engine::coordinator::describe::TxnDescription;
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Now, PartitionId, SortedMap, SortedSet};
-use oncelog_runtime::owners::partition::published::{OldestOpen, Published, held_ms, holds_back};
+use oncelog_runtime::owners::partition::published::{OldestOpen, PartitionView, held_ms, holds_back};
 
-use super::Monitor;
+use super::BrokerMonitor;
 
 /// The maximum number of blocked partitions that are listed. The others are only counted.
 const MAX_BLOCKED_LISTED: usize = 1_000;
 
-impl Monitor {
-    pub fn transaction_of(&self, described: &TxnDescription, catalog: &Catalog, now: Now) -> Transaction {
+impl BrokerMonitor {
+    pub fn transaction_of(&self, described: &TxnDescription, catalog: &Catalog, now: Now) -> TxnView {
         let open = described.deadline_mono_ms;
         let started = Some(described.started_wall_ms).filter(|started| *started >= 0);
-        Transaction {
+        TxnView {
             transactional_id: described.id.to_string(),
             state: described.state.name().to_owned(),
             producer_id: described.producer.id,
@@ -41,13 +41,13 @@ impl Monitor {
 
     /// Lists the blocked partitions, each with the oldest open transaction in its published view. Returns `None` if the
     /// coordinator does not reply.
-    pub async fn blocked_partitions(&self, permissions: &Permissions) -> Option<Page<BlockedPartition>> {
+    pub async fn blocked_partitions(&self, permissions: &Permissions) -> Option<ListPage<BlockedPartition>> {
         let catalog = self.broker.catalog();
-        let mut held: Vec<(PartitionId, Published)> = (self.broker.router().partitions.all().into_iter())
+        let mut held: Vec<(PartitionId, PartitionView)> = (self.broker.router().partitions.all().into_iter())
             .map(|(part, slot)| (part, slot.shared.published()))
             .filter(|(part, view)| holds_back(view) && is_visible(permissions, &catalog, *part))
             .collect();
-        let since = |view: &Published| view.oldest_open.map_or(i64::MAX, |open| open.started_wall_ms);
+        let since = |view: &PartitionView| view.oldest_open.map_or(i64::MAX, |open| open.started_wall_ms);
         held.sort_by_key(|(part, view)| (since(view), *part));
         let total = held.len();
         held.truncate(MAX_BLOCKED_LISTED);
@@ -75,14 +75,14 @@ impl Monitor {
                 holder,
             })
         });
-        Some(Page { total, items: items.collect() })
+        Some(ListPage { total, items: items.collect() })
     }
 
-    fn holder(open: OldestOpen, described: Option<&TxnDescription>, now: Now) -> Holder {
+    fn holder(open: OldestOpen, described: Option<&TxnDescription>, now: Now) -> BlockingTxn {
         let began = described.map(|described| described.started_wall_ms).filter(|began| *began >= 0);
         let started = began.unwrap_or(open.started_wall_ms);
         let deadline = described.and_then(|described| described.deadline_mono_ms);
-        Holder {
+        BlockingTxn {
             hidden: false,
             transactional_id: described.map(|described| described.id.to_string()),
             state: described.map(|described| described.state.name().to_owned()),
@@ -97,11 +97,11 @@ impl Monitor {
     }
 }
 
-fn client_of(last: &LastClient) -> Client {
+fn client_of(last: &LastClient) -> TxnClientView {
     let known = &last.client;
     let client_id = known.client_id.clone();
     let address = known.address.clone();
-    Client { client_id, address, last_joined_unix_ms: last.seen_wall_ms }
+    TxnClientView { client_id, address, last_joined_unix_ms: last.seen_wall_ms }
 }
 
 fn past_abort(abort: LastAbort, now: Now) -> PastAbort {

@@ -10,7 +10,7 @@ use oncelog_engine::access::Permissions;
 use oncelog_engine::{Offset, PartitionId, SortedSet};
 use oncelog_runtime::owners::partition::published::{held_ms, holds_back};
 
-use super::Monitor;
+use super::BrokerMonitor;
 
 /// How long consumers may be blocked before a warning is logged.
 const BLOCKED_WARNING_MS: i64 = 30_000;
@@ -22,7 +22,7 @@ type Hold = (PartitionId, Offset);
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(15);
 
-impl Monitor {
+impl BrokerMonitor {
     pub(super) async fn watch_open_transactions(&self) {
         let mut late = SortedSet::new();
         let mut held = SortedSet::new();
@@ -117,30 +117,30 @@ mod tests {
 
     use oncelog_clock::Clock;
     use oncelog_config::{Config, HostPort, ListenerName};
-    use oncelog_engine::batch::Header;
+    use oncelog_engine::batch::BatchHeader;
     use oncelog_engine::batch::check::TimestampType;
-    use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
-    use oncelog_engine::catalog::{CreateTopic, Creator};
-    use oncelog_engine::coordinator::unfinished::Numbered;
-    use oncelog_engine::txn::Addition;
-    use oncelog_engine::txn::lost::{Stage, TxnRecords, UnfinishedTxn};
+    use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+    use oncelog_engine::catalog::{CreateTopic, TopicCreator};
+    use oncelog_engine::coordinator::unfinished::NumberedTxn;
+    use oncelog_engine::txn::TxnAddition;
+    use oncelog_engine::txn::lost::{LostStage, TxnRecords, UnfinishedTxn};
     use oncelog_engine::{Producer, TransactionalId};
-    use oncelog_runtime::broker::{Batch, Broker};
-    use oncelog_server::{Dependencies, start};
+    use oncelog_runtime::broker::{Broker, ValidatedBatch};
+    use oncelog_server::{BrokerDependencies, start};
 
     use super::*;
 
-    fn batch(producer: Producer, id: &TransactionalId) -> Batch {
-        let written = Header {
+    fn batch(producer: Producer, id: &TransactionalId) -> ValidatedBatch {
+        let written = BatchHeader {
             attributes: 0x10,
             producer_id: producer.id,
             producer_epoch: producer.epoch,
             base_sequence: 0,
             ..header(1)
         };
-        let bytes = assemble(&written, &encode(&[Entry::default()]));
-        let header = Header::read(&bytes).unwrap();
-        Batch {
+        let bytes = assemble(&written, &encode(&[SampleRecord::default()]));
+        let header = BatchHeader::read(&bytes).unwrap();
+        ValidatedBatch {
             protocol: oncelog_engine::partition::TxnProtocol::Classic,
             header,
             bytes: bytes.into(),
@@ -159,13 +159,13 @@ mod tests {
             registered: Arc::default(),
             configs: Vec::new(),
             validate_only: false,
-            by: Creator::Client,
+            by: TopicCreator::Client,
         };
         broker.create_topics(None, vec![topic]).await.unwrap();
         let part = broker.catalog().part_id("t", 0).unwrap();
         let id = TransactionalId::from("id");
         let producer = broker.init_producer(Some(id.clone()), 900_000, None, None).await.unwrap();
-        broker.add_to_txn(id.clone(), producer, Addition::of_parts([part]), None).await.unwrap();
+        broker.add_to_txn(id.clone(), producer, TxnAddition::of_parts([part]), None).await.unwrap();
         broker.produce(part, batch(producer, &id), None).await.unwrap();
     }
 
@@ -177,14 +177,14 @@ mod tests {
         config.listeners.open(ListenerName::External).bind = HostPort::new("127.0.0.1", 0);
         config.admin.bind = HostPort::new("127.0.0.1", 0);
         config.storage.reserve_bytes = 0;
-        let mut parts = Dependencies::real(&config);
+        let mut parts = BrokerDependencies::real(&config);
         let clock = Clock::manual(1_700_000_000_000);
         parts.clock = clock.clone();
         let running = start(config.clone(), parts).await.unwrap();
         open(&running.broker).await;
         // A lower maximum timeout makes the transaction late before the broker aborts it.
         config.transactions.max_timeout_ms = 1_000;
-        let monitor = Monitor::new(Arc::clone(&running.broker), Arc::new(config), None);
+        let monitor = BrokerMonitor::new(Arc::clone(&running.broker), Arc::new(config), None);
         let mut logged = SortedSet::new();
         let mut held = SortedSet::new();
         clock.advance(29_000);
@@ -201,9 +201,9 @@ mod tests {
             has_offsets: false,
             offsets: Vec::new(),
             parts: vec![(running.broker.catalog().part_id("t", 0).unwrap(), TxnRecords::Unknown)],
-            stage: Stage::Lost { commit_wall_ms: 0 },
+            stage: LostStage::Lost { commit_wall_ms: 0 },
         };
-        let replay = monitor.replays.begin(&Numbered { number: 1, txn: txn.into() });
+        let replay = monitor.replays.begin(&NumberedTxn { number: 1, txn: txn.into() });
         assert_eq!(monitor.log_late(&mut logged), 0, "a replay may take any time");
         drop(replay);
         assert_eq!(monitor.log_late(&mut logged), 1);

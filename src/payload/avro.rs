@@ -13,7 +13,7 @@ use oncelog_engine::{SortedMap, SortedSet};
 
 use super::json::{Writer, Written, utc};
 use super::limits::{Flaw, MAX_DEPTH, MAX_NODES, NODE_BYTES};
-use super::schema::{Parts, Purpose, Source};
+use super::schema::{Parts, Purpose, SchemaSource};
 
 /// Printing a decimal takes quadratic time, and its scale is a number of zeros.
 pub(super) const MAX_DECIMAL_BYTES: usize = 128;
@@ -43,7 +43,7 @@ pub(super) struct Schemas {
 impl Schemas {
     pub(super) fn parse(
         text: &str,
-        references: &[Source],
+        references: &[SchemaSource],
         purpose: Purpose,
         parts: &mut Parts,
     ) -> Result<Self, String> {

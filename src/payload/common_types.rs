@@ -74,7 +74,7 @@ pub(super) fn text(name: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::{Meaning, decode_with};
+    use crate::{ValueMeaning, decode_with};
 
     #[test]
     fn every_file_can_be_imported() {
@@ -83,7 +83,7 @@ mod tests {
             let package = path.rsplit_once('/').unwrap().0.replace('/', ".");
             let text = format!("syntax = \"proto3\"; import \"{path}.proto\"; message M {{ {package}.{name} f = 1; }}");
             let meaning = decode_with("PROTOBUF", &text, &[], &[0]);
-            assert!(matches!(meaning, Meaning::Decoded { .. }), "{path}: {meaning:?}");
+            assert!(matches!(meaning, ValueMeaning::Decoded { .. }), "{path}: {meaning:?}");
         }
     }
 }

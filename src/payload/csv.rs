@@ -3,8 +3,8 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 
-use super::json_line::State;
-use super::{Framed, Shown};
+use super::json_line::RecordTxnState;
+use super::{SchemaFramed, ShownRecord};
 
 /// Without the byte order mark, Excel would not read UTF-8.
 pub const HEADING: &str = "\u{feff}partition,offset,time,aborted,key,value,headers,tombstone\r\n";
@@ -15,11 +15,11 @@ const FORMULA_SIGNS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'
 const CELL_ENDS: [char; 4] = [';', '\t', '\n', '\r'];
 
 /// Appends the row with its line break. The cell `aborted` is empty while that is not decided.
-pub fn write(partition: i32, shown: &Shown<'_>, state: State, out: &mut Vec<u8>) {
+pub fn write(partition: i32, shown: &ShownRecord<'_>, state: RecordTxnState, out: &mut Vec<u8>) {
     let is_aborted = match state {
-        State::Committed => "false",
-        State::Aborted => "true",
-        State::Open | State::Unstable => "",
+        RecordTxnState::Committed => "false",
+        RecordTxnState::Aborted => "true",
+        RecordTxnState::Open | RecordTxnState::Unstable => "",
     };
     let record = shown.record;
     let time = jiff::Timestamp::from_millisecond(record.timestamp).ok().filter(|_| record.timestamp >= 0);
@@ -34,10 +34,10 @@ pub fn write(partition: i32, shown: &Shown<'_>, state: State, out: &mut Vec<u8>)
     out.extend_from_slice(format!(",{}\r\n", record.value.is_none()).as_bytes());
 }
 
-fn text(bytes: Option<&[u8]>, framed: Option<&Framed>) -> String {
+fn text(bytes: Option<&[u8]>, framed: Option<&SchemaFramed>) -> String {
     let bytes = bytes.unwrap_or_default();
     let plain = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    let readable = framed.and_then(Framed::json).or(plain).map(str::to_owned);
+    let readable = framed.and_then(SchemaFramed::json).or(plain).map(str::to_owned);
     readable.unwrap_or_else(|| format!("base64:{}", BASE64_STANDARD.encode(bytes)))
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use oncelog_engine::Offset;
 
 use super::json::checksum;
-use super::{Framed, Meaning, Shown};
+use super::{SchemaFramed, ShownRecord, ValueMeaning};
 
 #[derive(Serialize)]
 struct JsonRecord<'a> {
@@ -23,18 +23,18 @@ struct JsonRecord<'a> {
 
 /// The transaction that wrote a record, as far as its partition shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Transaction {
+pub struct RecordTxn {
     pub producer_id: i64,
     /// `None` if its first record has not been looked for.
     pub first_offset: Option<Offset>,
     /// `None` if its marker has not been read.
     pub marker_offset: Option<Offset>,
-    pub state: State,
+    pub state: RecordTxnState,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum State {
+pub enum RecordTxnState {
     Committed,
     Aborted,
     Open,
@@ -42,7 +42,7 @@ pub enum State {
     Unstable,
 }
 
-impl State {
+impl RecordTxnState {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Committed => "committed",
@@ -76,8 +76,8 @@ impl<'a> Payload<'a> {
 pub fn write(
     topic: &str,
     partition: i32,
-    Shown { record, key, value }: &Shown<'_>,
-    transaction: Option<&Transaction>,
+    ShownRecord { record, key, value }: &ShownRecord<'_>,
+    transaction: Option<&RecordTxn>,
     out: &mut Vec<u8>,
 ) -> serde_json::Result<()> {
     let header = |(name, value): (_, Option<_>)| Header { name: Payload::of(name), value: value.map(Payload::of) };
@@ -106,14 +106,14 @@ pub fn write(
     Ok(())
 }
 
-fn schema(Framed { schema_id, meaning }: &Framed) -> String {
+fn schema(SchemaFramed { schema_id, meaning }: &SchemaFramed) -> String {
     match meaning {
-        Meaning::Unknown => format!(r#"{{"id":{schema_id}}}"#),
-        Meaning::Decoded { format, json, .. } => {
+        ValueMeaning::Unknown => format!(r#"{{"id":{schema_id}}}"#),
+        ValueMeaning::Decoded { format, json, .. } => {
             let checksum = serde_json::Value::from(checksum(json));
             format!(r#"{{"id":{schema_id},"format":"{format}","decoded":{json},"checksum":{checksum}}}"#)
         }
-        Meaning::Undecoded(why) | Meaning::Unanswered(why) => {
+        ValueMeaning::Undecoded(why) | ValueMeaning::Unanswered(why) => {
             format!(r#"{{"id":{schema_id},"error":{}}}"#, serde_json::Value::from(why.as_str()))
         }
     }

@@ -8,27 +8,27 @@ use serde::de::{IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
-use oncelog_engine::batch::build::Record;
+use oncelog_engine::batch::build::RecordToWrite;
 
 use super::json::checksum;
-use super::json_line::State;
+use super::json_line::RecordTxnState;
 use super::node::Node;
 
 type Json = Box<RawValue>;
 
 /// A record with what its source says about it.
-pub struct Parsed {
-    pub record: Record,
+pub struct ParsedRecord {
+    pub record: RecordToWrite,
     pub partition: Option<i32>,
     /// Where it was read, which decides what its schema ids mean.
     pub topic: Option<String>,
     /// A record without a transaction counts as committed.
-    pub state: State,
+    pub state: RecordTxnState,
     /// What the source says that the key and the value mean.
-    pub decoded: [Option<Decoded>; 2],
+    pub decoded: [Option<DecodedValue>; 2],
 }
 
-pub struct Decoded {
+pub struct DecodedValue {
     pub schema_id: i32,
     pub json: String,
     /// It is unknown without a checksum.
@@ -43,20 +43,20 @@ struct Described {
 }
 
 /// Reads `key_schema` or `value_schema`. Without `decoded`, it only explains the bytes, and may be anything.
-fn decoded(described: Option<&RawValue>) -> Result<Option<Decoded>, String> {
+fn decoded(described: Option<&RawValue>) -> Result<Option<DecodedValue>, String> {
     let has_decoded = |json: &&RawValue| matches!(Node::read(json.get()), Ok(Node::Object(fields)) if fields.iter().any(|(name, _)| name == "decoded"));
     let Some(described) = described.filter(has_decoded) else { return Ok(None) };
     let described: Described = serde_json::from_str(described.get())
         .map_err(|_| "`decoded` needs the whole numbers `id` and `checksum` as they were exported")?;
     let json = described.decoded.get().to_owned();
     let is_edited = described.checksum.map(|sum| Some(sum) != checksum(&json));
-    Ok(Some(Decoded { schema_id: described.id, json, is_edited }))
+    Ok(Some(DecodedValue { schema_id: described.id, json, is_edited }))
 }
 
 /// The fields of one object.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object such as {\"key\":\"k\",\"value\":\"v\"}")]
-pub struct Fields {
+pub struct JsonFields {
     key: Option<Json>,
     /// It must be present, so that no record becomes a tombstone by an oversight.
     #[serde(alias = "payload", deserialize_with = "Option::deserialize")]
@@ -80,7 +80,7 @@ pub struct Fields {
 
 #[derive(Deserialize)]
 struct Transaction {
-    state: Option<State>,
+    state: Option<RecordTxnState>,
 }
 
 #[derive(Deserialize)]
@@ -137,8 +137,8 @@ impl<'de> Visitor<'de> for Headers {
     }
 }
 
-impl Fields {
-    pub fn parse(self) -> Result<Parsed, String> {
+impl JsonFields {
+    pub fn parse(self) -> Result<ParsedRecord, String> {
         // A batch stores differences, which must not overflow.
         if self.timestamp_unix_ms.is_some_and(|timestamp| !(i64::MIN / 2..i64::MAX).contains(&timestamp)) {
             return Err("timestamp_unix_ms is out of range".to_owned());
@@ -147,16 +147,16 @@ impl Fields {
         let header = |Header { name, value }| Ok((bytes(&name)?, optional(value)?));
         let headers =
             self.headers.into_iter().flat_map(|Headers(all)| all).map(header).collect::<Result<_, String>>()?;
-        let record = Record {
+        let record = RecordToWrite {
             key: optional(self.key)?,
             value: optional(self.value)?,
             headers,
             timestamp_ms: self.timestamp_unix_ms,
         };
-        let state = self.transaction.and_then(|transaction| transaction.state).unwrap_or(State::Committed);
+        let state = self.transaction.and_then(|transaction| transaction.state).unwrap_or(RecordTxnState::Committed);
         let decoded = [decoded(self.key_schema.as_deref())?, decoded(self.value_schema.as_deref())?];
         let topic = self.topic.and_then(|topic| serde_json::from_str(topic.get()).ok());
-        Ok(Parsed { record, partition: self.partition, topic, state, decoded })
+        Ok(ParsedRecord { record, partition: self.partition, topic, state, decoded })
     }
 }
 

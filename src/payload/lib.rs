@@ -25,12 +25,12 @@ mod text;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use encode::Encoder;
+pub use encode::SchemaEncoder;
 pub use field_path::FieldPath;
-pub use registry::Registry;
+pub use registry::RegistryClient;
 use registry::{Failure, Found};
-use schema::{Parts, Purpose, Schema, Source};
-pub use search::{Condition, Filter, Obstacle, Search, Verdict};
+use schema::{Parts, Purpose, Schema, SchemaSource};
+pub use search::{FieldCondition, RecordSearch, SearchFilter, SearchObstacle, SearchVerdict};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
@@ -41,12 +41,12 @@ use oncelog_engine::batch::contents::StoredRecord;
 const KEPT_SCHEMAS: usize = 16;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Part {
+pub enum RecordPart {
     Key,
     Value,
 }
 
-impl Part {
+impl RecordPart {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Key => "key",
@@ -76,13 +76,13 @@ impl Part {
 
 /// A key or value that begins as Confluent's serializers write it: a zero byte, and a schema id.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Framed {
+pub struct SchemaFramed {
     pub schema_id: i32,
-    pub meaning: Meaning,
+    pub meaning: ValueMeaning,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Meaning {
+pub enum ValueMeaning {
     /// No registry is set.
     Unknown,
     /// `json` is one line.
@@ -93,34 +93,34 @@ pub enum Meaning {
     Unanswered(String),
 }
 
-impl Framed {
+impl SchemaFramed {
     pub fn json(&self) -> Option<&str> {
         match &self.meaning {
-            Meaning::Decoded { json, .. } => Some(json),
-            Meaning::Unknown | Meaning::Undecoded(_) | Meaning::Unanswered(_) => None,
+            ValueMeaning::Decoded { json, .. } => Some(json),
+            ValueMeaning::Unknown | ValueMeaning::Undecoded(_) | ValueMeaning::Unanswered(_) => None,
         }
     }
 }
 
 /// A record with what its key and value mean.
-pub struct Shown<'a> {
+pub struct ShownRecord<'a> {
     pub record: &'a StoredRecord<'a>,
-    pub key: Option<Framed>,
-    pub value: Option<Framed>,
+    pub key: Option<SchemaFramed>,
+    pub value: Option<SchemaFramed>,
 }
 
-impl Shown<'_> {
-    fn meanings(&self) -> impl Iterator<Item = &Meaning> {
+impl ShownRecord<'_> {
+    fn meanings(&self) -> impl Iterator<Item = &ValueMeaning> {
         [&self.key, &self.value].into_iter().flatten().map(|framed| &framed.meaning)
     }
 
     /// Whether the registry may give a schema later that it lacks now.
     pub fn is_unanswered(&self) -> bool {
-        self.meanings().any(|meaning| matches!(meaning, Meaning::Unanswered(_)))
+        self.meanings().any(|meaning| matches!(meaning, ValueMeaning::Unanswered(_)))
     }
 
     /// Returns the key or the value if it has a schema id and is not decoded.
-    pub fn undecoded(&self) -> Option<&Framed> {
+    pub fn undecoded(&self) -> Option<&SchemaFramed> {
         [&self.value, &self.key].into_iter().flatten().find(|framed| framed.json().is_none())
     }
 }
@@ -131,35 +131,35 @@ pub fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
     Some((i32::from_be_bytes(*id), body)).filter(|(id, _)| *id > 0)
 }
 
-fn meaning(schema: &Schema, is_encrypted: bool, body: &[u8]) -> Meaning {
+fn meaning(schema: &Schema, is_encrypted: bool, body: &[u8]) -> ValueMeaning {
     match schema.decode(body) {
-        Ok(json) => Meaning::Decoded { format: schema.format(), json, is_encrypted },
-        Err(flaw) => Meaning::Undecoded(flaw.to_string()),
+        Ok(json) => ValueMeaning::Decoded { format: schema.format(), json, is_encrypted },
+        Err(flaw) => ValueMeaning::Undecoded(flaw.to_string()),
     }
 }
 
 /// Decodes what follows a schema id, with a schema that is at hand. Each of the `references` is a name and a text.
-pub fn decode_with(kind: &str, text: &str, references: &[(&str, &str)], body: &[u8]) -> Meaning {
-    let source = |(name, text): &(&str, &str)| Source { name: (*name).to_owned(), text: (*text).to_owned() };
-    let references: Vec<Source> = references.iter().map(source).collect();
+pub fn decode_with(kind: &str, text: &str, references: &[(&str, &str)], body: &[u8]) -> ValueMeaning {
+    let source = |(name, text): &(&str, &str)| SchemaSource { name: (*name).to_owned(), text: (*text).to_owned() };
+    let references: Vec<SchemaSource> = references.iter().map(source).collect();
     let parsed = Schema::parse(kind, text, &references, Purpose::Reading, &mut Parts::default());
-    parsed.map_or_else(Meaning::Undecoded, |schema| meaning(&schema, false, body))
+    parsed.map_or_else(ValueMeaning::Undecoded, |schema| meaning(&schema, false, body))
 }
 
 /// Decodes the records of one page or one command. It blocks, so it must not run on a thread of the runtime.
-pub struct Decoder {
-    registry: Option<(Arc<Registry>, Handle)>,
+pub struct RecordDecoder {
+    registry: Option<(Arc<RegistryClient>, Handle)>,
     /// How much longer it may wait for the registry, in all.
     patience: Duration,
     waited: Duration,
     /// The topic of the last record, and its schemas.
     topic: String,
-    schemas: SortedMap<(i32, Part), Found>,
+    schemas: SortedMap<(i32, RecordPart), Found>,
 }
 
-impl Decoder {
+impl RecordDecoder {
     /// With a registry, this must be called within a runtime, which must run while the decoder is used.
-    pub fn new(registry: Option<&Arc<Registry>>, patience: Duration) -> Self {
+    pub fn new(registry: Option<&Arc<RegistryClient>>, patience: Duration) -> Self {
         let registry = registry.map(|registry| (Arc::clone(registry), Handle::current()));
         Self { registry, patience, waited: Duration::ZERO, topic: String::new(), schemas: SortedMap::new() }
     }
@@ -169,16 +169,16 @@ impl Decoder {
         self.waited
     }
 
-    pub fn show<'a>(&mut self, topic: &str, record: &'a StoredRecord<'a>) -> Shown<'a> {
-        let key = record.key.and_then(|bytes| self.decode(topic, Part::Key, bytes));
-        let value = record.value.and_then(|bytes| self.decode(topic, Part::Value, bytes));
-        Shown { record, key, value }
+    pub fn show<'a>(&mut self, topic: &str, record: &'a StoredRecord<'a>) -> ShownRecord<'a> {
+        let key = record.key.and_then(|bytes| self.decode(topic, RecordPart::Key, bytes));
+        let value = record.value.and_then(|bytes| self.decode(topic, RecordPart::Value, bytes));
+        ShownRecord { record, key, value }
     }
 
-    fn decode(&mut self, topic: &str, part: Part, bytes: &[u8]) -> Option<Framed> {
+    fn decode(&mut self, topic: &str, part: RecordPart, bytes: &[u8]) -> Option<SchemaFramed> {
         let (schema_id, body) = unframe(bytes)?;
         let Some((registry, runtime)) = &self.registry else {
-            return Some(Framed { schema_id, meaning: Meaning::Unknown });
+            return Some(SchemaFramed { schema_id, meaning: ValueMeaning::Unknown });
         };
         if self.topic != topic || self.schemas.len() >= KEPT_SCHEMAS && !self.schemas.contains_key(&(schema_id, part)) {
             topic.clone_into(&mut self.topic);
@@ -193,9 +193,9 @@ impl Decoder {
         });
         let meaning = match schema {
             Ok(loaded) => meaning(&loaded.schema, loaded.is_encrypted, body),
-            Err(Failure::OfSchema(why)) => Meaning::Undecoded(why.clone()),
-            Err(Failure::Away(why) | Failure::Unanswered(why)) => Meaning::Unanswered(why.clone()),
+            Err(Failure::OfSchema(why)) => ValueMeaning::Undecoded(why.clone()),
+            Err(Failure::Away(why) | Failure::Unanswered(why)) => ValueMeaning::Unanswered(why.clone()),
         };
-        Some(Framed { schema_id, meaning })
+        Some(SchemaFramed { schema_id, meaning })
     }
 }

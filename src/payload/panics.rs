@@ -15,7 +15,7 @@ thread_local! {
 
 /// A contained call has panicked with this message.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Panicked(pub String);
+pub struct CaughtPanic(pub String);
 
 /// From now on, a panic on any thread prints its message and aborts the process, before anything unwinds.
 pub fn end_process_on_panic() {
@@ -32,13 +32,13 @@ pub fn end_process_on_panic() {
 /// no lock, and what it changes must be dropped after an error.
 ///
 /// An overflowing stack cannot be caught, so the caller must limit the nesting of the input first.
-pub fn contain<T>(call: impl FnOnce() -> T) -> Result<T, Panicked> {
+pub fn contain<T>(call: impl FnOnce() -> T) -> Result<T, CaughtPanic> {
     let was_contained = IS_CONTAINED.replace(true);
     let outcome = catch_unwind(AssertUnwindSafe(call));
     IS_CONTAINED.set(was_contained);
     outcome.map_err(|payload| {
         let literal = payload.downcast_ref::<&str>().map(|text| (*text).to_owned());
-        Panicked(literal.or_else(|| payload.downcast_ref::<String>().cloned()).unwrap_or_default())
+        CaughtPanic(literal.or_else(|| payload.downcast_ref::<String>().cloned()).unwrap_or_default())
     })
 }
 
@@ -56,7 +56,7 @@ mod tests {
         end_process_on_panic();
         let fail = || panic!("on purpose");
         match place {
-            "contained" => assert_eq!(contain(fail), Err(Panicked("on purpose".to_owned()))),
+            "contained" => assert_eq!(contain(fail), Err(CaughtPanic("on purpose".to_owned()))),
             "nested" => assert!(contain(|| (contain(|| ()), fail())).is_err()),
             "thread" => drop(std::thread::spawn(fail).join()),
             "task" => {

@@ -18,7 +18,7 @@ use oncelog_auth::web;
 use oncelog_config::SchemaRegistry;
 use oncelog_engine::{SortedMap, SortedSet};
 
-use super::schema::{Parts, Purpose, Schema, Source};
+use super::schema::{Parts, Purpose, Schema, SchemaSource};
 
 /// The limit for a schema together with its references.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -45,7 +45,7 @@ pub(super) struct Loaded {
     bytes: usize,
 }
 
-pub struct Registry {
+pub struct RegistryClient {
     shared: Arc<Shared>,
     /// Dropping the registry ends them.
     lookups: Mutex<JoinSet<()>>,
@@ -152,7 +152,7 @@ struct Reference {
     version: i32,
 }
 
-impl Registry {
+impl RegistryClient {
     /// Sends nothing yet. Fails if the address or the CA file is unusable.
     pub fn new(settings: &SchemaRegistry, max_bytes: usize) -> Result<Self, String> {
         let wrong = |why| format!("the schema registry cannot be used: {why}");
@@ -284,7 +284,12 @@ impl Shared {
     }
 
     /// Returns each schema once, after those that it refers to.
-    async fn references(&self, of: String, direct: Vec<Reference>, room: &mut usize) -> Result<Vec<Source>, Failure> {
+    async fn references(
+        &self,
+        of: String,
+        direct: Vec<Reference>,
+        room: &mut usize,
+    ) -> Result<Vec<SchemaSource>, Failure> {
         let mut seen = SortedSet::new();
         let mut sources = Vec::new();
         let mut path = vec![(None, of, direct.into_iter())];
@@ -304,7 +309,7 @@ impl Shared {
             let place = ["subjects", &subject, "versions", &version.to_string()];
             let found = self.get(&place, Some(("deleted", "true")), &what, room).await?;
             path.push((
-                Some(Source { name, text: found.schema }),
+                Some(SchemaSource { name, text: found.schema }),
                 subject,
                 found.references.unwrap_or_default().into_iter(),
             ));

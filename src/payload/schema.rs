@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use super::encode::json_schema::Documents;
 use super::limits::{Flaw, MAX_VALUE_BYTES, bounded};
 use super::{avro, json, protobuf};
-use crate::panics::{Panicked, contain};
+use crate::panics::{CaughtPanic, contain};
 
 /// A parsed schema has a full name for each of its types and fields, so these bound its size, and its text does not.
 const MAX_PARTS: usize = 8_192;
@@ -38,7 +38,7 @@ impl Parts {
 }
 
 /// The text of a schema, with the name by which others refer to it.
-pub(super) struct Source {
+pub(super) struct SchemaSource {
     pub(super) name: String,
     pub(super) text: String,
 }
@@ -62,7 +62,7 @@ impl Schema {
     pub(super) fn parse(
         kind: &str,
         text: &str,
-        references: &[Source],
+        references: &[SchemaSource],
         purpose: Purpose,
         parts: &mut Parts,
     ) -> Result<Self, String> {
@@ -80,7 +80,7 @@ impl Schema {
             let parser = std::thread::Builder::new().name("schemas".to_owned()).stack_size(PARSER_STACK_BYTES);
             let parser = parser.spawn_scoped(scope, || contain(&mut parse)).map_err(|error| error.to_string())?;
             let parsed = parser.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-            parsed.unwrap_or_else(|Panicked(message)| Err(format!("its parser has failed: {message}")))
+            parsed.unwrap_or_else(|CaughtPanic(message)| Err(format!("its parser has failed: {message}")))
         });
         parsed.map_err(|why| format!("its schema cannot be read: {why:.200}"))
     }

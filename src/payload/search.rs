@@ -11,19 +11,19 @@ use memchr::memmem::Finder;
 use super::field_path::{FieldPath, is_json};
 use super::node::{Tokens, content, is_too_deep};
 use super::text::{Text, escapes};
-use super::{Framed, Meaning, Part, Shown};
+use super::{RecordPart, SchemaFramed, ShownRecord, ValueMeaning};
 
 /// A record must match every part. The default matches all records.
 #[derive(Debug, Clone, Default)]
-pub struct Filter {
+pub struct SearchFilter {
     pub text: String,
     pub key: Option<String>,
-    pub conditions: Vec<Condition>,
+    pub conditions: Vec<FieldCondition>,
     /// The latest timestamp.
     pub until_unix_ms: Option<i64>,
 }
 
-impl Filter {
+impl SearchFilter {
     pub fn is_empty(&self) -> bool {
         self.text.is_empty() && self.key.is_none() && self.conditions.is_empty() && self.until_unix_ms.is_none()
     }
@@ -31,12 +31,12 @@ impl Filter {
 
 /// `FIELD=VALUE`, where the field is a dotted path.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Condition {
+pub struct FieldCondition {
     path: FieldPath,
     value: String,
 }
 
-impl FromStr for Condition {
+impl FromStr for FieldCondition {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -57,14 +57,14 @@ impl FromStr for Condition {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum SearchVerdict {
     Match,
     Miss,
-    Unsearched(Obstacle),
+    Unsearched(SearchObstacle),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Obstacle {
+pub enum SearchObstacle {
     /// A key or value has a schema id, and only its stored bytes were seen.
     Undecoded,
     /// The value begins as JSON, but is invalid or too deeply nested.
@@ -73,7 +73,7 @@ pub enum Obstacle {
     Encrypted,
 }
 
-impl Obstacle {
+impl SearchObstacle {
     /// Says in a sentence without its full stop that so many records were not searched, and why.
     pub fn describe(self, count: u64) -> String {
         let records = if count == 1 { "1 record".to_owned() } else { format!("{count} records") };
@@ -87,13 +87,13 @@ impl Obstacle {
     }
 }
 
-impl From<bool> for Verdict {
+impl From<bool> for SearchVerdict {
     fn from(matches: bool) -> Self {
         if matches { Self::Match } else { Self::Miss }
     }
 }
 
-impl Verdict {
+impl SearchVerdict {
     /// One part that misses decides, whatever is unknown about the others.
     fn and(self, next: impl FnOnce() -> Self) -> Self {
         match self {
@@ -114,20 +114,20 @@ struct Wanted {
 }
 
 /// The verdict on a key or value in which nothing was found.
-fn miss(Shown { record, key, value }: &Shown<'_>, part: Part) -> Verdict {
-    let (bytes, framed) = if part == Part::Key { (record.key, key) } else { (record.value, value) };
+fn miss(ShownRecord { record, key, value }: &ShownRecord<'_>, part: RecordPart) -> SearchVerdict {
+    let (bytes, framed) = if part == RecordPart::Key { (record.key, key) } else { (record.value, value) };
     let is_readable = |bytes: &[u8]| bytes.starts_with(b"{") && is_json(bytes);
     match framed.as_ref().map(|framed| &framed.meaning) {
-        Some(Meaning::Decoded { is_encrypted: true, .. }) => Verdict::Unsearched(Obstacle::Encrypted),
-        Some(Meaning::Unknown | Meaning::Undecoded(_) | Meaning::Unanswered(_)) => {
-            Verdict::Unsearched(Obstacle::Undecoded)
+        Some(ValueMeaning::Decoded { is_encrypted: true, .. }) => SearchVerdict::Unsearched(SearchObstacle::Encrypted),
+        Some(ValueMeaning::Unknown | ValueMeaning::Undecoded(_) | ValueMeaning::Unanswered(_)) => {
+            SearchVerdict::Unsearched(SearchObstacle::Undecoded)
         }
         _ if record.headers().any(|(name, _)| name == part.id_header().as_bytes())
             && !bytes.is_none_or(is_readable) =>
         {
-            Verdict::Unsearched(Obstacle::IdInHeader)
+            SearchVerdict::Unsearched(SearchObstacle::IdInHeader)
         }
-        Some(Meaning::Decoded { .. }) | None => Verdict::Miss,
+        Some(ValueMeaning::Decoded { .. }) | None => SearchVerdict::Miss,
     }
 }
 
@@ -169,30 +169,35 @@ impl Wanted {
         escapes(json).any(|escape| escape.is_none_or(is_wanted))
     }
 
-    fn judge_field(&self, path: &FieldPath, shown @ Shown { record, value, .. }: &Shown<'_>) -> Verdict {
-        let bytes = match value.as_ref().map(Framed::json) {
-            Some(None) => return Verdict::Unsearched(Obstacle::Undecoded),
+    fn judge_field(
+        &self,
+        path: &FieldPath,
+        shown @ ShownRecord { record, value, .. }: &ShownRecord<'_>,
+    ) -> SearchVerdict {
+        let bytes = match value.as_ref().map(SchemaFramed::json) {
+            Some(None) => return SearchVerdict::Unsearched(SearchObstacle::Undecoded),
             Some(Some(json)) => json.as_bytes(),
             None => record.value.unwrap_or_default(),
         };
         let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
         if !matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'[')) {
-            return miss(shown, Part::Value);
+            return miss(shown, RecordPart::Value);
         } else if is_too_deep(bytes) {
-            return Verdict::Unsearched(Obstacle::Unparsed);
+            return SearchVerdict::Unsearched(SearchObstacle::Unparsed);
         } else if self.is_verbatim && !self.stands_in(bytes) && !self.may_be_escaped_in(bytes) {
-            return miss(shown, Part::Value);
+            return miss(shown, RecordPart::Value);
         }
-        let is_protobuf = matches!(value, Some(Framed { meaning: Meaning::Decoded { format: "Protobuf", .. }, .. }));
+        let is_protobuf =
+            matches!(value, Some(SchemaFramed { meaning: ValueMeaning::Decoded { format: "Protobuf", .. }, .. }));
         match path.has(bytes, is_protobuf, &mut |tokens| self.is(tokens)) {
-            Some(true) => Verdict::Match,
-            Some(false) => miss(shown, Part::Value),
-            None => Verdict::Unsearched(Obstacle::Unparsed),
+            Some(true) => SearchVerdict::Match,
+            Some(false) => miss(shown, RecordPart::Value),
+            None => SearchVerdict::Unsearched(SearchObstacle::Unparsed),
         }
     }
 
-    fn judge_key(&self, shown @ Shown { record, key, .. }: &Shown<'_>) -> Verdict {
-        let Some(stored) = record.key else { return Verdict::Miss };
+    fn judge_key(&self, shown @ ShownRecord { record, key, .. }: &ShownRecord<'_>) -> SearchVerdict {
+        let Some(stored) = record.key else { return SearchVerdict::Miss };
         // Java's serializers write an Integer as four bytes, and a Long as eight.
         let number = match (stored.try_into(), stored.try_into()) {
             _ if stored.iter().all(u8::is_ascii_graphic) => None,
@@ -202,31 +207,31 @@ impl Wanted {
         let wanted = self.text.needle();
         if stored == wanted || number.is_some() && number == str::from_utf8(wanted).ok().and_then(|it| it.parse().ok())
         {
-            return Verdict::Match;
+            return SearchVerdict::Match;
         }
-        match key.as_ref().and_then(Framed::json).map(|json| self.is(&Tokens(json.as_bytes()))) {
-            Some(Ok(true)) => Verdict::Match,
-            Some(Ok(false)) | None => miss(shown, Part::Key),
-            Some(Err(_)) => Verdict::Unsearched(Obstacle::Unparsed),
+        match key.as_ref().and_then(SchemaFramed::json).map(|json| self.is(&Tokens(json.as_bytes()))) {
+            Some(Ok(true)) => SearchVerdict::Match,
+            Some(Ok(false)) | None => miss(shown, RecordPart::Key),
+            Some(Err(_)) => SearchVerdict::Unsearched(SearchObstacle::Unparsed),
         }
     }
 }
 
-pub struct Search {
+pub struct RecordSearch {
     text: Text,
     key: Option<Wanted>,
     fields: Vec<(FieldPath, Wanted)>,
     until_unix_ms: Option<i64>,
 }
 
-impl Search {
-    pub fn new(Filter { text, key, conditions, until_unix_ms }: &Filter) -> Self {
+impl RecordSearch {
+    pub fn new(SearchFilter { text, key, conditions, until_unix_ms }: &SearchFilter) -> Self {
         let fields = conditions.iter().map(|it| (it.path.clone(), Wanted::new(&it.value))).collect();
         Self { text: Text::new(text), key: key.as_deref().map(Wanted::new), fields, until_unix_ms: *until_unix_ms }
     }
 
-    pub fn judge(&mut self, shown: &Shown<'_>) -> Verdict {
-        let mut verdict = Verdict::from(self.until_unix_ms.is_none_or(|until| shown.record.timestamp <= until));
+    pub fn judge(&mut self, shown: &ShownRecord<'_>) -> SearchVerdict {
+        let mut verdict = SearchVerdict::from(self.until_unix_ms.is_none_or(|until| shown.record.timestamp <= until));
         if let Some(key) = &self.key {
             verdict = verdict.and(|| key.judge_key(shown));
         }
@@ -236,22 +241,24 @@ impl Search {
         verdict.and(|| self.judge_text(shown))
     }
 
-    fn judge_text(&mut self, shown @ Shown { record, key, value }: &Shown<'_>) -> Verdict {
-        let decoded = [key, value].map(|framed| framed.as_ref().and_then(Framed::json).map(str::as_bytes));
+    fn judge_text(&mut self, shown @ ShownRecord { record, key, value }: &ShownRecord<'_>) -> SearchVerdict {
+        let decoded = [key, value].map(|framed| framed.as_ref().and_then(SchemaFramed::json).map(str::as_bytes));
         let headers = record.headers().flat_map(|(name, value)| [Some(name), value]);
         let mut fields = [record.key, record.value].into_iter().chain(decoded).chain(headers).flatten();
         if self.bytes() == 0 || fields.any(|bytes| self.text.find(bytes).is_some()) {
-            Verdict::Match
+            SearchVerdict::Match
         } else {
-            Some(miss(shown, Part::Value)).filter(|it| *it != Verdict::Miss).unwrap_or_else(|| miss(shown, Part::Key))
+            Some(miss(shown, RecordPart::Value))
+                .filter(|it| *it != SearchVerdict::Miss)
+                .unwrap_or_else(|| miss(shown, RecordPart::Key))
         }
     }
 
     /// Like [`judge`](Self::judge), but fails if the result may be another once the registry answers.
-    pub fn decide(&mut self, shown: &Shown<'_>) -> Result<Verdict, String> {
+    pub fn decide(&mut self, shown: &ShownRecord<'_>) -> Result<SearchVerdict, String> {
         let verdict = self.judge(shown);
-        for meaning in shown.meanings().filter(|_| verdict == Verdict::Unsearched(Obstacle::Undecoded)) {
-            if let Meaning::Unanswered(why) = meaning {
+        for meaning in shown.meanings().filter(|_| verdict == SearchVerdict::Unsearched(SearchObstacle::Undecoded)) {
+            if let ValueMeaning::Unanswered(why) = meaning {
                 return Err(format!("the record at offset {} cannot be searched: {why}", shown.record.offset));
             }
         }

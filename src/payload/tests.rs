@@ -3,10 +3,10 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
 use super::limits::{Flaw, MAX_NODES, MAX_VALUE_BYTES, OBJECT_NODES};
-use super::schema::{Parts, Purpose, Schema, Source};
-use super::{Meaning, csv, decode_with, unframe};
+use super::schema::{Parts, Purpose, Schema, SchemaSource};
+use super::{ValueMeaning, csv, decode_with, unframe};
 
-fn parse(kind: &str, text: &str, references: &[Source]) -> Result<Schema, String> {
+fn parse(kind: &str, text: &str, references: &[SchemaSource]) -> Result<Schema, String> {
     Schema::parse(kind, text, references, Purpose::Reading, &mut Parts::default())
 }
 
@@ -67,7 +67,7 @@ fn values_are_decoded_or_get_a_plain_reason() {
 
 #[test]
 fn a_schema_finds_the_types_of_its_references() {
-    let source = |name: &str, text: &str| [Source { name: name.to_owned(), text: text.to_owned() }];
+    let source = |name: &str, text: &str| [SchemaSource { name: name.to_owned(), text: text.to_owned() }];
     let outer = r#"{"type": "record", "name": "Outer", "fields": [{"name": "link", "type": "Link"}]}"#;
     let avro = parse("AVRO", outer, &source("Link", CHAIN)).unwrap();
     assert_eq!(avro.decode(&[0]).unwrap(), r#"{"link":{"next":null}}"#);
@@ -205,18 +205,18 @@ fn a_long_chain_of_deep_references_is_read() {
     let link = |at: usize| {
         let arrays = r#"{"type": "array", "items": "#.repeat(110) + &format!(r#""R{}""#, at + 1) + &"}".repeat(110);
         let text = format!(r#"{{"type": "record", "name": "R{at}", "fields": [{{"name": "a", "type": {arrays}}}]}}"#);
-        Source { name: format!("R{at}"), text }
+        SchemaSource { name: format!("R{at}"), text }
     };
-    let last = Source { name: String::new(), text: r#"{"type": "fixed", "name": "R60", "size": 1}"#.to_owned() };
+    let last = SchemaSource { name: String::new(), text: r#"{"type": "fixed", "name": "R60", "size": 1}"#.to_owned() };
     let references: Vec<_> = [last].into_iter().chain((0..60).rev().map(link)).collect();
     assert_eq!(parse("AVRO", r#""R0""#, &references).unwrap().decode(&[0]).unwrap(), r#"{"a":[]}"#);
 }
 
-fn record(name: &str, kinds: &[&str]) -> Source {
+fn record(name: &str, kinds: &[&str]) -> SchemaSource {
     let fields = kinds.iter().enumerate().map(|(at, kind)| format!(r#"{{"name": "f{at}", "type": {kind}}}"#));
     let fields = fields.collect::<Vec<_>>().join(", ");
     let text = format!(r#"{{"type": "record", "name": "{name}", "namespace": "shop", "fields": [{fields}]}}"#);
-    Source { name: name.to_owned(), text }
+    SchemaSource { name: name.to_owned(), text }
 }
 
 #[test]
@@ -285,8 +285,10 @@ fn a_descriptor_is_decoded_or_gets_a_reason_whatever_its_parser_makes_of_it() {
         (file(&nested(90), b"proto3"), "nested deeper"),
     ] {
         let shown = match decode_with("PROTOBUF", &BASE64_STANDARD.encode(descriptor), &[], b"\0\x0a\x01x") {
-            Meaning::Decoded { json, .. } => json,
-            other @ (Meaning::Unknown | Meaning::Undecoded(_) | Meaning::Unanswered(_)) => format!("{other:?}"),
+            ValueMeaning::Decoded { json, .. } => json,
+            other @ (ValueMeaning::Unknown | ValueMeaning::Undecoded(_) | ValueMeaning::Unanswered(_)) => {
+                format!("{other:?}")
+            }
         };
         assert!(shown.contains(expected), "{shown}");
     }

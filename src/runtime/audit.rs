@@ -11,9 +11,9 @@ use parking_lot::Mutex;
 use oncelog_engine::access::Principal;
 use oncelog_engine::catalog::{Catalog, Reassignment, Topic, TopicSettings};
 use oncelog_engine::coordinator::quotas::ChangedQuota;
-use oncelog_engine::history::Client;
+use oncelog_engine::history::HistoryClient;
 use oncelog_engine::partition::AdminMarker;
-use oncelog_engine::quota::Direction;
+use oncelog_engine::quota::QuotaDirection;
 use oncelog_engine::{Offset, Outcome, PartitionId, SortedMap, SortedSet, TransactionalId};
 
 /// A line names at most this many partitions, and counts the others.
@@ -21,18 +21,18 @@ const NAMED_PARTITIONS: usize = 256;
 
 /// Who asks for a change.
 #[derive(Debug, Clone)]
-pub struct Author {
+pub struct ChangeAuthor {
     pub principal: Principal,
     /// `None` for the broker's own settings.
     pub address: Option<SocketAddr>,
     /// The name that a request to the console gives, with how it was admitted.
     pub operator: Option<String>,
-    pub consuming: Consuming,
+    pub consuming: CommitterKind,
 }
 
 /// Whether the author of an offset commit reads records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Consuming {
+pub enum CommitterKind {
     No,
     /// A client on its host does, with the same default client id. That may be another program.
     Perhaps,
@@ -40,19 +40,19 @@ pub enum Consuming {
     Yes,
 }
 
-impl Author {
+impl ChangeAuthor {
     pub fn new(principal: Principal, address: SocketAddr) -> Self {
-        Self { principal, address: Some(address), operator: None, consuming: Consuming::No }
+        Self { principal, address: Some(address), operator: None, consuming: CommitterKind::No }
     }
 
     /// The author of what the broker's settings declare.
     pub fn settings() -> Self {
-        Self { principal: Principal::operator(), address: None, operator: None, consuming: Consuming::No }
+        Self { principal: Principal::operator(), address: None, operator: None, consuming: CommitterKind::No }
     }
 }
 
-impl From<&Author> for Client {
-    fn from(Author { principal, address, operator, .. }: &Author) -> Self {
+impl From<&ChangeAuthor> for HistoryClient {
+    fn from(ChangeAuthor { principal, address, operator, .. }: &ChangeAuthor) -> Self {
         let user = (*principal != Principal::anonymous()).then(|| principal.as_str().to_owned());
         Self { user, client: None, address: address.map(|it| it.to_string()), operator: operator.clone() }
     }
@@ -61,7 +61,7 @@ impl From<&Author> for Client {
 /// The changes of one request.
 #[derive(Debug)]
 pub struct AuditLines {
-    pub author: Author,
+    pub author: ChangeAuthor,
     pub changes: Vec<String>,
     /// For deleted topics in a cluster, the time that selects the state before.
     pub before_wall_ms: Option<i64>,
@@ -117,7 +117,7 @@ pub(crate) fn changed_configs(kind: &str, name: &str, before: &Configs, after: &
 
 pub(crate) fn changed_quotas(ChangedQuota { entity, before, after }: &ChangedQuota) -> String {
     let mut changes = Vec::new();
-    for direction in Direction::ALL {
+    for direction in QuotaDirection::ALL {
         let old = before.of(direction);
         let new = after.of(direction);
         if old != new {
@@ -201,12 +201,12 @@ type ClientKey = (IpAddr, u32);
 /// A consumer that assigns its partitions itself sends the same OffsetCommit as an admin client, and on another connection
 /// than its Fetch. Only this tells them apart.
 #[derive(Debug, Default)]
-pub struct Consumers(Arc<Mutex<SortedMap<ClientKey, usize>>>);
+pub struct ConnectedConsumers(Arc<Mutex<SortedMap<ClientKey, usize>>>);
 
 /// Counts a connection among those of consumers until it is dropped.
 #[derive(Debug)]
 pub struct ConsumerGuard {
-    consumers: Consumers,
+    consumers: ConnectedConsumers,
     key: ClientKey,
 }
 
@@ -214,7 +214,7 @@ fn client_key(address: IpAddr, client_id: Option<&str>) -> ClientKey {
     (address, crc32c::crc32c(client_id.unwrap_or_default().as_bytes()))
 }
 
-impl Consumers {
+impl ConnectedConsumers {
     pub fn add(&self, address: IpAddr, client_id: Option<&str>) -> ConsumerGuard {
         let key = client_key(address, client_id);
         *self.0.lock().entry(key).or_default() += 1;
@@ -237,7 +237,7 @@ impl Drop for ConsumerGuard {
 #[cfg(test)]
 mod tests {
     use oncelog_engine::TopicId;
-    use oncelog_engine::catalog::{Brokers, Replicas};
+    use oncelog_engine::catalog::{ReplicaBrokers, TopicReplicas};
 
     use super::*;
 
@@ -250,7 +250,9 @@ mod tests {
             settings: TopicSettings::default(),
             raised_epoch: None,
             declared: None,
-            replicas: Some(Replicas { factor: Some(1), ..Replicas::default() }.with([(1, vec![3, 1])]).into()),
+            replicas: Some(
+                TopicReplicas { factor: Some(1), ..TopicReplicas::default() }.with([(1, vec![3, 1])]).into(),
+            ),
         };
         for (lists, expected) in [
             (vec![(0, vec![1, 2])], Some("partition 0 from [1] to [1, 2]")),
@@ -260,7 +262,8 @@ mod tests {
             ),
             (vec![(1, vec![3, 1])], None),
         ] {
-            let brokers = Box::new(Brokers { leader: 1, registered: (1..=3).collect(), are_all_replicas: false });
+            let brokers =
+                Box::new(ReplicaBrokers { leader: 1, registered: (1..=3).collect(), are_all_replicas: false });
             let line = changed_replicas(&topic, &Reassignment { topic: topic.id, lists, brokers });
             assert_eq!(line, expected.map(|changes| format!("replicas changed: topic \"t\", {changes}")));
         }

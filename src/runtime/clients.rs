@@ -10,7 +10,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use oncelog_engine::access::Principal;
-use oncelog_engine::activity::{Activity, ClientIdentity, ClientList, ClientSummary, Rewind};
+use oncelog_engine::activity::{ClientActivity, ClientIdentity, ClientList, ClientSummary, ConsumerRewind};
 use oncelog_engine::{Offset, PartitionId, SortedMap};
 use oncelog_metrics::Metrics;
 
@@ -27,24 +27,24 @@ const REPORT_LASTS: Duration = Duration::from_secs(10);
 type Reports = SortedMap<[u8; 32], (Instant, Arc<str>)>;
 
 #[derive(Debug, Default)]
-pub struct Clients {
-    open: Mutex<SortedMap<u64, Arc<Connection>>>,
-    closed: Mutex<VecDeque<Arc<Connection>>>,
+pub struct ClientRegistry {
+    open: Mutex<SortedMap<u64, Arc<ClientConnection>>>,
+    closed: Mutex<VecDeque<Arc<ClientConnection>>>,
     reports: Mutex<Reports>,
 }
 
 #[derive(Debug)]
-pub struct Connection {
+pub struct ClientConnection {
     host: IpAddr,
     /// The client id of its first request after the login, and the user.
     names: OnceLock<(String, String)>,
     pub software: OnceLock<(String, String)>,
-    activity: Mutex<Activity>,
+    activity: Mutex<ClientActivity>,
     /// It spares a search for rewinds the locks of all other connections.
     has_rewound: AtomicBool,
 }
 
-impl Connection {
+impl ClientConnection {
     #[inline]
     pub fn identify(&self, client_id: Option<&str>, user: &Principal) {
         let cut = |text: &str| text.chars().take(NAME_CHARS).collect();
@@ -52,11 +52,11 @@ impl Connection {
     }
 
     #[inline]
-    pub fn activity(&self) -> MutexGuard<'_, Activity> {
+    pub fn activity(&self) -> MutexGuard<'_, ClientActivity> {
         self.activity.lock()
     }
 
-    /// See [`Activity::fetched`].
+    /// See [`ClientActivity::fetched`].
     pub fn fetched(&self, part: PartitionId, from: Offset, end: Offset, mono_ms: i64) {
         if self.activity().fetched(part, from, end, mono_ms) {
             self.has_rewound.store(true, Ordering::Relaxed);
@@ -76,10 +76,11 @@ impl Connection {
     }
 }
 
-impl Clients {
-    pub fn opened(&self, number: u64, host: IpAddr) -> Arc<Connection> {
+impl ClientRegistry {
+    pub fn opened(&self, number: u64, host: IpAddr) -> Arc<ClientConnection> {
         let (names, software, activity, has_rewound) = Default::default();
-        let connection = Arc::new(Connection { host: host.to_canonical(), names, software, activity, has_rewound });
+        let connection =
+            Arc::new(ClientConnection { host: host.to_canonical(), names, software, activity, has_rewound });
         self.open.lock().insert(number, Arc::clone(&connection));
         connection
     }
@@ -94,7 +95,7 @@ impl Clients {
     }
 
     /// The lock is not held while they are read, because every new connection needs it.
-    fn all_open(&self) -> Vec<Arc<Connection>> {
+    fn all_open(&self) -> Vec<Arc<ClientConnection>> {
         self.open.lock().values().cloned().collect()
     }
 
@@ -126,7 +127,7 @@ impl Clients {
         ClientList { is_complete: list.is_complete && are_complete, ..list }
     }
 
-    pub(crate) fn rewinds(&self, mono_ms: i64) -> Vec<(ClientIdentity, Vec<Rewind>)> {
+    pub(crate) fn rewinds(&self, mono_ms: i64) -> Vec<(ClientIdentity, Vec<ConsumerRewind>)> {
         let open = self.open.lock();
         let rewound = open.values().filter(|connection| connection.has_rewound.load(Ordering::Relaxed));
         rewound.filter_map(|it| Some((it.identity()?, it.activity().rewinds(mono_ms).collect()))).collect()

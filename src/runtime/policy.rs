@@ -1,11 +1,11 @@
 //! Turns the settings of ACLs and users into the engine's policy and declaration.
 
 use oncelog_config::{Authorizer, Config};
-use oncelog_engine::access::{Access, Acl, DeclaredAccess, Policy, Principal};
+use oncelog_engine::access::{AccessRules, Acl, AclPolicy, DeclaredAccess, Principal};
 
 /// Returns `None` unless ACLs are enforced.
-pub fn policy_of(settings: &Authorizer) -> Option<Policy> {
-    settings.enabled.then(|| Policy {
+pub fn policy_of(settings: &Authorizer) -> Option<AclPolicy> {
+    settings.enabled.then(|| AclPolicy {
         super_users: settings.super_users.iter().filter_map(|name| Principal::parse(name)).collect(),
         allow_everyone_if_no_acl_found: settings.allow_everyone_if_no_acl_found,
     })
@@ -16,7 +16,7 @@ pub(crate) fn declared_access(config: &Config) -> DeclaredAccess {
 }
 
 /// The stored users and ACLs that a startup with this configuration deletes.
-pub fn withdrawn<'a>(access: &'a Access, config: &Config) -> (Vec<&'a str>, Vec<&'a Acl>) {
+pub fn withdrawn<'a>(access: &'a AccessRules, config: &Config) -> (Vec<&'a str>, Vec<&'a Acl>) {
     let declared = declared_access(config);
     let earlier = &access.declared;
     let takes_all = config.remove_undeclared;

@@ -1,9 +1,9 @@
 //! Finds what would stop a startup, without changing anything and without any traffic. A broker may be running meanwhile,
 //! so neither the ports nor the lock are tried.
 
-use oncelog_auth::Tokens;
-use oncelog_auth::tls::Acceptor;
-use oncelog_config::{CERTS_DIR, Config, ConsoleBind, Source, Store};
+use oncelog_auth::TokenChecker;
+use oncelog_auth::tls::TlsServer;
+use oncelog_config::{CERTS_DIR, Config, ConsoleBind, KeyStore, PemSource};
 use oncelog_store::unfinished::{refuse_unfinished_copy, refuse_unfinished_repair};
 
 use super::cluster::{BackEnds, refuse_other_mode};
@@ -18,12 +18,12 @@ pub fn check(config: &Config) -> Result<(), StartError> {
     let console = config.console.tls.as_ref().filter(|_| config.console.bind != ConsoleBind::Off);
     let ports = listeners().map(|(name, listener)| (name.as_str(), listener.tls.as_ref()));
     for (name, tls) in [("admin", config.admin.tls.as_ref()), ("console", console)].into_iter().chain(ports) {
-        tls.map_or(Ok(()), |tls| Acceptor::check(name, tls, |store| is_generated(config, store)))
+        tls.map_or(Ok(()), |tls| TlsServer::check(name, tls, |store| is_generated(config, store)))
             .map_err(StartError)?;
     }
     oncelog_http::console::check_registry(&config.console).map_err(StartError)?;
     let mut oauth = config.sasl.oauth.iter().chain(listeners().filter_map(|(_, listener)| listener.oauth.as_ref()));
-    oauth.try_for_each(Tokens::check).map_err(unusable_jwks)?;
+    oauth.try_for_each(TokenChecker::check).map_err(unusable_jwks)?;
     declared::check_as_new(config)?;
     declared_access::check(config)?;
     config.cluster.is_enabled.then(|| BackEnds::of(&config.cluster)).transpose().map(drop).map_err(StartError)
@@ -55,7 +55,7 @@ pub(super) fn data_dir(config: &Config) -> Result<(), StartError> {
 }
 
 /// Whether it is a development certificate, which a startup first creates.
-fn is_generated(config: &Config, store: &Store) -> bool {
+fn is_generated(config: &Config, store: &KeyStore) -> bool {
     let dir = config.data_dir.join(CERTS_DIR);
-    config.dev_certs.is_some() && matches!(&store.source, Source::File(path) if path.starts_with(&dir))
+    config.dev_certs.is_some() && matches!(&store.source, PemSource::File(path) if path.starts_with(&dir))
 }

@@ -4,11 +4,11 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, Credentials};
-use oncelog_backends::postgres::{ConnectionString, Database, DatabaseSettings};
+use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, S3KeySource};
+use oncelog_backends::postgres::{ConnectionString, DatabaseSettings, PostgresDatabase};
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::Objects;
-use oncelog_cluster::{Connect, FORMAT, Limits, Setup, Sizes};
+use oncelog_cluster::backend::BucketObjects;
+use oncelog_cluster::{ClusterLimits, ClusterSetup, ClusterSizes, ConnectDatabase, FORMAT};
 use oncelog_config::{BucketCredentials, Cluster, Config, DatabaseReplication};
 use oncelog_engine::TopicId;
 use oncelog_engine::log::epochs::topic_id_text;
@@ -27,15 +27,15 @@ const COPIES_BYTES: usize = 32 << 20;
 /// The database and the bucket of a cluster.
 #[derive(Clone)]
 pub struct BackEnds {
-    pub connect: Connect,
-    pub objects: Arc<dyn Objects>,
+    pub connect: ConnectDatabase,
+    pub objects: Arc<dyn BucketObjects>,
 }
 
 /// Parses the database's settings without connecting.
-pub fn open_database(settings: &Cluster) -> Result<Database, String> {
+pub fn open_database(settings: &Cluster) -> Result<PostgresDatabase, String> {
     let url = settings.database.as_ref().ok_or("cluster.database is not set, so this is a single node")?;
     let text = || ConnectionString::Text(url.expose().to_owned());
-    Database::open(&DatabaseSettings {
+    PostgresDatabase::open(&DatabaseSettings {
         // A pipe can be read only once.
         string: settings.database_file.clone().filter(|path| path.is_file()).map_or_else(text, ConnectionString::File),
         password_file: settings.database_password_file.as_deref(),
@@ -45,21 +45,21 @@ pub fn open_database(settings: &Cluster) -> Result<Database, String> {
 }
 
 /// Like [`open_database`], for a caller that may create a cluster. Only a trial may begin on a database that loses commits.
-pub(super) fn open_safe_database(settings: &Cluster) -> Result<Database, String> {
+pub(super) fn open_safe_database(settings: &Cluster) -> Result<PostgresDatabase, String> {
     let is_trial = settings.database_replication == DatabaseReplication::None;
     Ok(open_database(settings)?.needing((!is_trial).then(|| database_needs(settings))))
 }
 
 /// Validates the bucket's settings without a request.
-pub fn open_bucket(settings: &Cluster) -> Result<Arc<dyn Objects>, String> {
+pub fn open_bucket(settings: &Cluster) -> Result<Arc<dyn BucketObjects>, String> {
     bucket::open(&BucketSettings {
         url: settings.bucket.as_deref().unwrap_or_default(),
         endpoint: settings.bucket_endpoint.as_deref(),
         region: settings.bucket_region.as_deref(),
         credentials: match settings.bucket_credentials {
-            BucketCredentials::Keys => Credentials::Keys,
-            BucketCredentials::WebIdentity => Credentials::WebIdentity,
-            BucketCredentials::Instance => Credentials::Instance,
+            BucketCredentials::Keys => S3KeySource::Keys,
+            BucketCredentials::WebIdentity => S3KeySource::WebIdentity,
+            BucketCredentials::Instance => S3KeySource::Instance,
         },
         keys_file: settings.bucket_keys_file.as_deref(),
         policy: BucketPolicy {
@@ -85,21 +85,21 @@ impl BackEnds {
         Ok(Self::new(open_safe_database(settings)?, open_bucket(settings)?))
     }
 
-    pub(super) fn new(database: Database, objects: Arc<dyn Objects>) -> Self {
+    pub(super) fn new(database: PostgresDatabase, objects: Arc<dyn BucketObjects>) -> Self {
         Self { connect: Arc::new(move || database.journal()), objects }
     }
 
     /// Empties the cache in `dir`, which the caller must have to itself, and describes this process.
-    pub fn setup(self, config: &Config, dir: &Path, clock: &Clock) -> Result<Setup, String> {
+    pub fn setup(self, config: &Config, dir: &Path, clock: &Clock) -> Result<ClusterSetup, String> {
         let cache_root =
             empty_cache(dir).map_err(|error| format!("the cache in {} cannot be emptied: {error}", dir.display()))?;
         let unusable = |error| format!("the cache in {} cannot be used: {error}", dir.display());
         let cache = OsDisk::new(&cache_root).map_err(unusable)?;
         let limits = limits(config, cache.free_bytes().map_err(unusable)?)?;
         // The cache's files stay open until newer ones push them out, so they must leave enough for connections.
-        let max_open_chunks = Sizes::REAL.max_open_chunks.min(cache.sizes().open_logs);
+        let max_open_chunks = ClusterSizes::REAL.max_open_chunks.min(cache.sizes().open_logs);
         let random = uuid::Uuid::new_v4();
-        Ok(Setup {
+        Ok(ClusterSetup {
             connect: self.connect,
             objects: self.objects,
             cache: Arc::new(cache),
@@ -109,7 +109,7 @@ impl BackEnds {
             writer: (random.as_u64_pair().1 >> 1).cast_signed().max(1),
             fresh_id: topic_id_text(TopicId(*uuid::Uuid::new_v4().as_bytes())),
             limits,
-            sizes: Sizes { max_open_chunks, ..Sizes::REAL },
+            sizes: ClusterSizes { max_open_chunks, ..ClusterSizes::REAL },
             format: FORMAT,
             contact: None,
             has_download_threads: false,
@@ -133,7 +133,7 @@ fn empty_cache(dir: &Path) -> std::io::Result<PathBuf> {
     std::fs::DirBuilder::new().mode(0o700).create(&root).map(|()| root)
 }
 
-fn limits(config: &Config, free_bytes: u64) -> Result<Limits, String> {
+fn limits(config: &Config, free_bytes: u64) -> Result<ClusterLimits, String> {
     let Cluster { cache_bytes, journal_bytes, history_ms, database_bytes_per_second, .. } = config.cluster;
     let least_bytes = journal_bytes.map_or(0, |journal| journal + journal / 4);
     let cache_bytes = cache_bytes.unwrap_or(DEFAULT_CACHE_BYTES.min(free_bytes / 2).max(least_bytes));
@@ -145,7 +145,7 @@ fn limits(config: &Config, free_bytes: u64) -> Result<Limits, String> {
     }
     let journal_bytes = journal_bytes.unwrap_or(DEFAULT_JOURNAL_BYTES.min(cache_bytes / 2));
     let copies_bytes = usize::try_from(config.memory.limit_bytes / 16).ok().filter(|share| *share > 0);
-    Ok(Limits {
+    Ok(ClusterLimits {
         cache_bytes,
         journal_bytes,
         history_ms,

@@ -2,7 +2,7 @@
 
 use oncelog_config::{Config, DeclaredTopic};
 use oncelog_engine::catalog::{
-    Case, Catalog, CatalogError, CreateTopic, DeclarationPlan, Difference, TopicSettings, check_name,
+    Catalog, CatalogError, CreateTopic, DeclarationPlan, NameCase, TopicDifference, TopicSettings, check_name,
 };
 use oncelog_engine::{Refusal, history};
 use oncelog_runtime::broker::Broker;
@@ -15,7 +15,7 @@ use super::{StartError, declared_access};
 /// Finds the mistakes that no catalog can make right. A cluster's broker would otherwise meet them only when it takes over,
 /// which in a rolling upgrade is after all brokers have got them. A single node would have migrated its data.
 pub(super) fn check(config: &Config) -> Result<(), StartError> {
-    let defaults = defaults(config, Case::Distinguished);
+    let defaults = defaults(config, NameCase::Distinguished);
     defaults.levels.check().map_err(StartError)?;
     declared_access::check_each(config)?;
     config.create_topics.iter().map(topic_spec).try_for_each(|spec| {
@@ -28,7 +28,7 @@ pub(super) fn check(config: &Config) -> Result<(), StartError> {
 pub(super) fn check_as_new(config: &Config) -> Result<(), StartError> {
     check(config)?;
     let specs: Vec<CreateTopic> = config.create_topics.iter().map(topic_spec).collect();
-    let planned = Catalog::default().plan_create(&specs, |_| Ok(()), &defaults(config, Case::Distinguished));
+    let planned = Catalog::default().plan_create(&specs, |_| Ok(()), &defaults(config, NameCase::Distinguished));
     planned.into_iter().try_for_each(|(name, plan)| plan.map(drop).map_err(|why| invalid(&name, &why.message)))
 }
 
@@ -132,17 +132,17 @@ async fn apply(broker: &Broker, declared: &DeclarationPlan, validate_only: bool)
     Ok(())
 }
 
-fn log_difference(difference: &Difference) {
+fn log_difference(difference: &TopicDifference) {
     match difference {
-        Difference::Setting { topic, key, was, declared } => {
+        TopicDifference::Setting { topic, key, was, declared } => {
             let was = was.as_deref().unwrap_or("not set");
             tracing::warn!(%topic, key, was, declared, "a declared topic gets the config that create_topics says");
         }
-        Difference::KeptSetting { topic, key, kept, declared } => {
+        TopicDifference::KeptSetting { topic, key, kept, declared } => {
             let kept = kept.as_deref().unwrap_or("not set");
             tracing::warn!(%topic, key, kept, declared, "a declared topic keeps a config that differs from create_topics");
         }
-        Difference::MorePartitions { topic, current: held, declared } => {
+        TopicDifference::MorePartitions { topic, current: held, declared } => {
             tracing::warn!(%topic, held, declared, "a declared topic has more partitions than declared, and keeps them");
         }
     }

@@ -5,7 +5,7 @@ use oncelog_auth::{dev_certs, scram};
 use oncelog_config::{Config, DeclaredAcl};
 use oncelog_engine::access::{AclFilter, CredentialChange, Permission, ScramMechanism};
 use oncelog_engine::{Refusal, SortedSet};
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::ChangeAuthor;
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::policy::withdrawn;
 
@@ -102,7 +102,7 @@ async fn declare_acls(broker: &Broker, config: &Config) -> Result<(), StartError
     missing.sort_by_key(|acl| acl.0.permission != Permission::Deny);
     if !missing.is_empty() {
         let created = broker
-            .create_acls(&Author::settings(), missing.iter().map(|acl| acl.0.clone()).collect())
+            .create_acls(&ChangeAuthor::settings(), missing.iter().map(|acl| acl.0.clone()).collect())
             .await
             .map_err(unstored)?;
         for (acl, result) in missing.iter().zip(created) {
@@ -142,7 +142,7 @@ async fn withdraw(broker: &Broker, config: &Config) -> Result<(), StartError> {
     let (users, acls) = withdrawn(&access, config);
     if !acls.is_empty() {
         broker
-            .delete_acls(&Author::settings(), acls.into_iter().map(AclFilter::exactly).collect())
+            .delete_acls(&ChangeAuthor::settings(), acls.into_iter().map(AclFilter::exactly).collect())
             .await
             .map_err(unstored)?;
     }
@@ -157,7 +157,7 @@ async fn withdraw(broker: &Broker, config: &Config) -> Result<(), StartError> {
 
 async fn alter(broker: &Broker, changes: Vec<CredentialChange>) -> Result<(), StartError> {
     if !changes.is_empty() {
-        for (user, result) in broker.alter_credentials(&Author::settings(), changes).await.map_err(unstored)? {
+        for (user, result) in broker.alter_credentials(&ChangeAuthor::settings(), changes).await.map_err(unstored)? {
             result.map_err(|(_, why)| unusable_user(&user, &why))?;
         }
     }

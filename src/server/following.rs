@@ -7,10 +7,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
 
 use oncelog_clock::Clock;
-use oncelog_cluster::{Behind, Follower, JoinError, ReplicatedState, Setup};
+use oncelog_cluster::{ClusterSetup, DatabaseBehind, JoinError, JournalFollower, ReplicatedState};
 use oncelog_config::Config;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{BucketProbe, Contact, Membership, Warming, metered_journal, metered_objects};
+use oncelog_runtime::cluster::{
+    BucketProbe, ClusterMembership, MemberContact, WarmingJob, metered_journal, metered_objects,
+};
 use oncelog_store::StoreError;
 use oncelog_store::disk::read_file;
 use oncelog_store::names::{CACHE, CHUNKS};
@@ -51,8 +53,8 @@ pub(super) struct Member {
     pub(super) config: Arc<Config>,
     pub(super) clock: Clock,
     pub(super) metrics: Arc<Metrics>,
-    pub(super) membership: Arc<Membership>,
-    pub(super) contact: Contact,
+    pub(super) membership: Arc<ClusterMembership>,
+    pub(super) contact: MemberContact,
     /// Ends the following.
     pub(super) is_leaving: Arc<AtomicBool>,
 }
@@ -65,7 +67,7 @@ fn predecessor(data_dir: &Path) -> Option<i64> {
 }
 
 /// Frees the node id of a process that could not withdraw. A failure only makes a broker wait until that row expires.
-fn free_node_id(mut follower: Follower, setup: &Setup, predecessor: Option<i64>) -> Follower {
+fn free_node_id(mut follower: JournalFollower, setup: &ClusterSetup, predecessor: Option<i64>) -> JournalFollower {
     let note = setup.cache.create(&Path::new(CHUNKS).join(WRITER));
     drop(note.and_then(|file| file.write_at(&[IoSlice::new(&setup.writer.to_be_bytes())], 0)));
     if let Some(writer) = predecessor {
@@ -76,7 +78,7 @@ fn free_node_id(mut follower: Follower, setup: &Setup, predecessor: Option<i64>)
 
 impl Member {
     /// Tries until the database and the bucket let this broker in.
-    pub(super) fn join(&self, BackEnds { connect, objects }: BackEnds) -> Result<Follower, NoLead> {
+    pub(super) fn join(&self, BackEnds { connect, objects }: BackEnds) -> Result<JournalFollower, NoLead> {
         let Self { config, clock, metrics, membership, .. } = self;
         let connect = metered_journal(connect, metrics, clock);
         let objects = metered_objects(objects, metrics, clock);
@@ -84,11 +86,11 @@ impl Member {
         let setup = BackEnds { connect, objects }.setup(config, &config.data_dir, clock).map_err(StartError)?;
         let timing = Arc::clone(membership.timing());
         let contact = Some(self.contact.clone());
-        let setup = Setup { timing, contact, has_download_threads: true, ..setup };
+        let setup = ClusterSetup { timing, contact, has_download_threads: true, ..setup };
         while !self.is_leaving.load(Ordering::Relaxed) {
-            let joined = Follower::join(&setup);
+            let joined = JournalFollower::join(&setup);
             let behind = if let Err(JoinError::Behind(behind, _)) = &joined { Some(*behind) } else { None };
-            metrics.set_database_behind(behind.is_some(), behind.and_then(Behind::rescue));
+            metrics.set_database_behind(behind.is_some(), behind.and_then(DatabaseBehind::rescue));
             let (why, is_halted) = match joined {
                 Ok(follower) => return Ok(free_node_id(follower, &setup, predecessor)),
                 Err(JoinError::NeedsRestore(why) | JoinError::Behind(_, why)) => (why, true),
@@ -108,7 +110,7 @@ impl Member {
             let replicated_state = Arc::clone(replicated_state);
             thread("downloads", move || replicated_state.run_downloads())?;
         }
-        let mut warming = Warming::new(Arc::clone(replicated_state), Arc::clone(&self.membership));
+        let mut warming = WarmingJob::new(Arc::clone(replicated_state), Arc::clone(&self.membership));
         let (stop, stopped) = channel();
         thread("warming", move || run_until_stopped(&mut || Ok(warming.step()), &stopped).unwrap_or_default())?;
         let probe = BucketProbe::new(Arc::clone(replicated_state), Arc::clone(&self.membership));

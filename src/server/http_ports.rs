@@ -7,10 +7,10 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use oncelog_auth::tls::Acceptor;
-use oncelog_broker::net::Network;
-use oncelog_config::{Config, Console, ConsoleBind, HostPort, Tls};
-use oncelog_http::admin::{self, Gate, Ops, State};
+use oncelog_auth::tls::TlsServer;
+use oncelog_broker::net::NetworkState;
+use oncelog_config::{Config, Console, ConsoleBind, HostPort, TlsConfig};
+use oncelog_http::admin::{self, AdminAuthenticator, AdminState, BrokerOps};
 use oncelog_http::console;
 use oncelog_metrics::Metrics;
 
@@ -61,8 +61,8 @@ fn unless_optional<T>(opened: Result<T, StartError>, is_required: bool) -> Resul
 
 /// The certificates of both HTTP ports. They are read before the recovery, so that a wrong path is reported at once.
 pub(super) struct HttpTls {
-    pub(super) admin: Option<Arc<Acceptor>>,
-    pub(super) console: Option<Arc<Acceptor>>,
+    pub(super) admin: Option<Arc<TlsServer>>,
+    pub(super) console: Option<Arc<TlsServer>>,
 }
 
 impl HttpTls {
@@ -79,8 +79,8 @@ impl HttpTls {
         self,
         admin_port: TcpListener,
         console_port: Option<TcpListener>,
-        ops: Arc<Ops>,
-        network: Arc<Network>,
+        ops: Arc<BrokerOps>,
+        network: Arc<NetworkState>,
         tasks: &mut JoinSet<()>,
         stopping: watch::Receiver<bool>,
     ) {
@@ -89,14 +89,14 @@ impl HttpTls {
             let state = console::Console::new(Arc::clone(&ops), network);
             tasks.spawn(console::serve(listener, state, self.console, stopping.clone()));
         }
-        let gate = Gate::new(&ops.config, self.admin, Some(Arc::clone(&ops.broker)));
-        tasks.spawn(admin::serve(admin_port, State::Running(ops), gate, stopping));
+        let gate = AdminAuthenticator::new(&ops.config, self.admin, Some(Arc::clone(&ops.broker)));
+        tasks.spawn(admin::serve(admin_port, AdminState::Running(ops), gate, stopping));
     }
 }
 
 /// Reads the certificate of an HTTP port that has TLS.
-pub(super) fn http_tls(port: &str, settings: Option<&Tls>) -> Result<Option<Arc<Acceptor>>, StartError> {
-    settings.map(|tls| Acceptor::open(port, tls.clone()).map_err(StartError)).transpose()
+pub(super) fn http_tls(port: &str, settings: Option<&TlsConfig>) -> Result<Option<Arc<TlsServer>>, StartError> {
+    settings.map(|tls| TlsServer::open(port, tls.clone()).map_err(StartError)).transpose()
 }
 
 /// Logs the address to open in a browser.

@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use oncelog_cluster::{Lifetime, Pace, Writer};
+use oncelog_cluster::{LeaderPace, LeaderWriter, RecordLifetime};
 use oncelog_config::{Cluster, Config};
 use oncelog_metrics::Metrics;
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::cluster::{
-    BucketHeartbeat, Checkpointer, EmergencySnapshotter, IdleLogs, Leadership, NextLeader, Schedule, Upkeep,
+    BucketHeartbeat, CheckpointSchedule, Checkpointer, EmergencySnapshotter, IdleLogs, JournalUpkeep, Leadership,
+    NextLeader,
 };
-use oncelog_runtime::scheduler::partitions::Partitions;
+use oncelog_runtime::scheduler::partitions::PartitionTable;
 use oncelog_runtime::scheduler::router::{OnBroken, Router};
 use oncelog_store::StoreError;
 
@@ -57,7 +58,7 @@ pub(super) struct Leader {
 
 impl Leader {
     /// Starts the threads. The heartbeat runs from here on, so a long recovery does not cost the lead.
-    pub(super) fn start(writer: Arc<Writer>, member: &Member) -> Result<Self, StartError> {
+    pub(super) fn start(writer: Arc<LeaderWriter>, member: &Member) -> Result<Self, StartError> {
         let Member { config, clock, metrics, membership, .. } = member;
         tracing::info!(position = writer.position(), "this broker has taken the lead");
         membership.set_status("recovering as the new leader");
@@ -95,7 +96,7 @@ impl Leader {
         })?;
         let Cluster { checkpoint_interval_ms, lease_ms, .. } = config.cluster;
         let mut bucket_heartbeat =
-            BucketHeartbeat::new(Arc::clone(&leader.leadership), Pace { checkpoint_interval_ms, lease_ms });
+            BucketHeartbeat::new(Arc::clone(&leader.leadership), LeaderPace { checkpoint_interval_ms, lease_ms });
         leader.repeat("signs", move |_| Ok(bucket_heartbeat.step()))?;
         leader.repeat("successors", |leadership| Ok(leadership.look_for_successor()))?;
         let emergency_snapshotter = Arc::clone(&leader.emergency_snapshotter);
@@ -127,7 +128,7 @@ impl Leader {
         })
     }
 
-    pub(super) fn writer(&self) -> &Arc<Writer> {
+    pub(super) fn writer(&self) -> &Arc<LeaderWriter> {
         &self.leadership.writer
     }
 
@@ -138,7 +139,8 @@ impl Leader {
         self.writer().confirm()?;
         self.leadership.announce(&self.metrics)?;
         let Cluster { checkpoint_interval_ms: interval_ms, history_ms, .. } = config.cluster;
-        let schedule = Schedule { interval_ms, history_ms, journal_bytes: replicated_state.limits().journal_bytes };
+        let schedule =
+            CheckpointSchedule { interval_ms, history_ms, journal_bytes: replicated_state.limits().journal_bytes };
         let mut checkpointer = Checkpointer::new(
             Arc::clone(&self.leadership),
             schedule,
@@ -148,7 +150,7 @@ impl Leader {
         while replicated_state.counts().last_checkpoint.is_none() {
             std::thread::sleep(Duration::from_millis(checkpointer.step(replicated_state.now())?));
             self.leadership
-                .problem(Upkeep::Checkpoint)
+                .problem(JournalUpkeep::Checkpoint)
                 .iter()
                 .for_each(|why| self.leadership.membership.set_status(why));
         }
@@ -166,7 +168,7 @@ impl Leader {
         let broker = Arc::downgrade(broker);
         self.writer().learn_lifetimes(Box::new(move |topic| {
             let broker = broker.upgrade()?;
-            Some(Lifetime::of(&broker.settings_of(broker.catalog().topic(topic)?)))
+            Some(RecordLifetime::of(&broker.settings_of(broker.catalog().topic(topic)?)))
         }));
         self.router.get_or_init(|| Arc::downgrade(router));
         self.start_uploads(&router.partitions)?;
@@ -201,7 +203,7 @@ impl Leader {
         })
     }
 
-    fn start_uploads(&mut self, partitions: &Arc<Partitions>) -> Result<(), StartError> {
+    fn start_uploads(&mut self, partitions: &Arc<PartitionTable>) -> Result<(), StartError> {
         for _ in 0..self.writer().replicated_state().limits().transfers.upload_threads {
             let partitions = Arc::downgrade(partitions);
             self.repeat("uploads", move |leadership| {

@@ -43,12 +43,12 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use oncelog_broker::telemetry::Traces;
+use oncelog_broker::telemetry::BrokerTracer;
 use oncelog_clock::Clock;
-use oncelog_cluster::Timing;
+use oncelog_cluster::ClusterTiming;
 use oncelog_config::{Config, ListenerName, OnSyncFailure};
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::scheduler::partitions::Pool;
+use oncelog_runtime::scheduler::partitions::ThreadPool;
 use oncelog_runtime::scheduler::router::{OnBroken, Router};
 use oncelog_runtime::waiting::sleeper::SweepMessage;
 use oncelog_store::StoreError;
@@ -86,22 +86,22 @@ impl From<StoreError> for StartError {
 }
 
 /// Wraps a dependency, so that a test can observe it or inject faults.
-pub type Wrap<T> = Box<dyn FnOnce(T) -> T + Send>;
+pub type TestWrap<T> = Box<dyn FnOnce(T) -> T + Send>;
 
 /// The dependencies of a broker that tests can replace.
-pub struct Dependencies {
+pub struct BrokerDependencies {
     pub clock: Clock,
-    pub wrap_disk: Wrap<Arc<dyn Disk>>,
-    pub wrap_store: Wrap<Box<dyn CoordinatorStore>>,
-    pub wrap_timing: Wrap<Arc<dyn Timing>>,
+    pub wrap_disk: TestWrap<Arc<dyn Disk>>,
+    pub wrap_store: TestWrap<Box<dyn CoordinatorStore>>,
+    pub wrap_timing: TestWrap<Arc<dyn ClusterTiming>>,
     /// Called after a storage failure that leaves the contents of the disk unknown.
     pub on_broken: OnBroken,
-    pub traces: Option<Arc<Traces>>,
+    pub traces: Option<Arc<BrokerTracer>>,
     /// Replaces the database and the bucket of the settings.
     pub back_ends: Option<BackEnds>,
 }
 
-impl Dependencies {
+impl BrokerDependencies {
     pub fn real(config: &Config) -> Self {
         let clock = Clock::system();
         // A cluster's broker loses nothing by starting over, and is needed as a follower.
@@ -120,7 +120,7 @@ impl Dependencies {
 }
 
 /// A running broker and the addresses at which it listens.
-pub struct Running {
+pub struct RunningBroker {
     pub listening: Vec<(ListenerName, SocketAddr)>,
     pub admin: SocketAddr,
     pub console: Option<SocketAddr>,
@@ -132,7 +132,7 @@ pub struct Running {
     _lock: DirLock,
 }
 
-impl Running {
+impl RunningBroker {
     /// Resolves when an operator has asked this broker to hand its cluster's lead over.
     pub async fn handover_requested(&self) {
         match &self.leader {
@@ -154,7 +154,7 @@ struct Threads {
     /// The coordinator's thread leaves its store here when it stops, so that shutdown can close it.
     store: Arc<Mutex<Option<Box<dyn CoordinatorStore>>>>,
     journal: [JoinHandle<()>; 2],
-    pools: Vec<(Pool, JoinHandle<()>)>,
+    pools: Vec<(ThreadPool, JoinHandle<()>)>,
     sweeper: JoinHandle<()>,
     sweeps: Sender<SweepMessage>,
     /// The cleaner and the scrubber.

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use oncelog_auth::tls::Acceptor;
-use oncelog_auth::{Authenticator, KeyStatus, Tokens};
-use oncelog_broker::net::{Sasl, Security};
+use oncelog_auth::tls::TlsServer;
+use oncelog_auth::{KeyStatus, SaslAuthenticator, TokenChecker};
+use oncelog_broker::net::{ListenerSasl, ListenerSecurity};
 use oncelog_clock::Clock;
-use oncelog_config::{Config, Listener, Mechanism, OAuth};
-use oncelog_engine::access::Access;
+use oncelog_config::{Config, ListenerConfig, Mechanism, OAuthConfig};
+use oncelog_engine::access::AccessRules;
 use oncelog_metrics::Metrics;
 
 use super::StartError;
@@ -17,9 +17,9 @@ use super::StartError;
 pub(super) struct Keys(Vec<OfListener>);
 
 struct OfListener {
-    listener: Listener,
-    tls: Option<Arc<Acceptor>>,
-    tokens: Option<Arc<Tokens>>,
+    listener: ListenerConfig,
+    tls: Option<Arc<TlsServer>>,
+    tokens: Option<Arc<TokenChecker>>,
 }
 
 pub(super) fn unusable_jwks(why: String) -> StartError {
@@ -28,16 +28,16 @@ pub(super) fn unusable_jwks(why: String) -> StartError {
 
 impl Keys {
     pub(super) async fn open(config: &Config, clock: Clock) -> Result<Self, StartError> {
-        let open = async |settings: Option<&OAuth>| match settings {
+        let open = async |settings: Option<&OAuthConfig>| match settings {
             Some(settings) => {
-                Tokens::open(settings, clock.clone()).await.map(|it| Some(Arc::new(it))).map_err(unusable_jwks)
+                TokenChecker::open(settings, clock.clone()).await.map(|it| Some(Arc::new(it))).map_err(unusable_jwks)
             }
             None => Ok(None),
         };
         let mut listeners = Vec::new();
         let general = open(config.sasl.oauth.as_ref()).await?;
         for (name, listener) in config.listeners.iter() {
-            let tls = listener.tls.clone().map(|files| Acceptor::open(name.as_str(), files));
+            let tls = listener.tls.clone().map(|files| TlsServer::open(name.as_str(), files));
             let tls = tls.transpose().map_err(StartError)?;
             let own = open(listener.oauth.as_ref()).await?;
             let tokens = own.or(general.clone()).filter(|_| listener.mechanisms.contains(&Mechanism::OAuthBearer));
@@ -55,20 +55,20 @@ impl Keys {
         self,
         config: &Config,
         metrics: &Metrics,
-        access: impl Fn() -> Arc<Access> + Send + Sync + 'static,
-    ) -> Vec<Security> {
-        let access: Arc<dyn Fn() -> Arc<Access> + Send + Sync> = Arc::new(access);
+        access: impl Fn() -> Arc<AccessRules> + Send + Sync + 'static,
+    ) -> Vec<ListenerSecurity> {
+        let access: Arc<dyn Fn() -> Arc<AccessRules> + Send + Sync> = Arc::new(access);
         let ms = |ms: i64| Duration::from_millis(ms.unsigned_abs());
         let security = |OfListener { listener, tls, tokens }| {
             let max_reauth_ms = listener.max_reauth_ms.unwrap_or(config.sasl.max_reauth_ms);
-            let sasl = listener.protocol().has_sasl().then(|| Sasl {
+            let sasl = listener.protocol().has_sasl().then(|| ListenerSasl {
                 protocol: listener.protocol(),
                 mechanisms: listener.mechanisms,
-                authenticator: Arc::new(Authenticator { access: Arc::clone(&access), tokens }),
+                authenticator: Arc::new(SaslAuthenticator { access: Arc::clone(&access), tokens }),
                 max_lifetime: (max_reauth_ms > 0).then(|| ms(max_reauth_ms)),
                 failure_delay: ms(config.sasl.failure_delay_ms),
             });
-            Security { tls: tls.inspect(|acceptor| acceptor.report_to(metrics)), sasl }
+            ListenerSecurity { tls: tls.inspect(|acceptor| acceptor.report_to(metrics)), sasl }
         };
         self.0.into_iter().map(security).collect()
     }

@@ -6,26 +6,28 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use oncelog_broker::api::FollowerFetch;
-use oncelog_cluster::Timing;
-use oncelog_runtime::reading::{FetchReader, Logs};
+use oncelog_cluster::ClusterTiming;
+use oncelog_runtime::reading::{FetchReader, LogSource};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use oncelog_auth::tls::MemberKey;
-use oncelog_broker::api::service::Service;
-use oncelog_broker::net::tunnel::{Dialer, TunnelPort};
-use oncelog_broker::net::{Following, NetLimits, Network};
+use oncelog_broker::api::service::RequestService;
+use oncelog_broker::net::tunnel::{TunnelDialer, TunnelPort};
+use oncelog_broker::net::{FollowerService, NetLimits, NetworkState};
 use oncelog_clock::Clock;
 use oncelog_config::{Config, HostPort, ListenerName};
-use oncelog_engine::access::Access;
-use oncelog_http::admin::{self, Gate, Ops, State};
+use oncelog_engine::access::AccessRules;
+use oncelog_http::admin::{self, AdminAuthenticator, AdminState, BrokerOps};
 use oncelog_http::console::Console;
 use oncelog_http::member::MemberPorts;
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::cluster::{Address, Contact, Lead, Leadership, Membership, RealTiming};
+use oncelog_runtime::cluster::{
+    ClusterMembership, CurrentLeader, Leadership, MemberAddress, MemberContact, RealTiming,
+};
 use oncelog_runtime::events::fencing::ConnectedClients;
 
-use super::Wrap;
+use super::TestWrap;
 use super::following::Member;
 use super::http_ports::HttpTls;
 use super::listener_security::Keys;
@@ -47,18 +49,23 @@ pub(super) struct ClusterPorts {
     closed: Option<(ClientSockets, Keys)>,
     tunnels: TcpListener,
     http_tls: HttpTls,
-    dialer: Arc<Dialer>,
-    following: Following,
-    network: Arc<Network>,
+    dialer: Arc<TunnelDialer>,
+    following: FollowerService,
+    network: Arc<NetworkState>,
     connected: Arc<ConnectedClients>,
     http: Arc<MemberPorts>,
     broker: Arc<OnceLock<Arc<Broker>>>,
 }
 
-fn contact(config: &Config, listening: &[(ListenerName, SocketAddr)], tunnel_port: u16, key: &MemberKey) -> Contact {
-    let address = |HostPort { host, port }| Address { host, port };
+fn contact(
+    config: &Config,
+    listening: &[(ListenerName, SocketAddr)],
+    tunnel_port: u16,
+    key: &MemberKey,
+) -> MemberContact {
+    let address = |HostPort { host, port }| MemberAddress { host, port };
     let listeners = sockets::advertised(config, listening).into_iter();
-    Contact {
+    MemberContact {
         rack: config.cluster.rack.clone(),
         listeners: listeners.map(|(name, at)| (name.as_str().to_owned(), address(at))).collect(),
         tunnel: address(config.cluster.advertised.at(tunnel_port)),
@@ -70,13 +77,13 @@ fn contact(config: &Config, listening: &[(ListenerName, SocketAddr)], tunnel_por
 
 /// Holds or closes connections when the lease has passed, and closes tunnels when they are idle, until the broker leads.
 async fn keep(
-    following: Following,
-    dialer: Arc<Dialer>,
+    following: FollowerService,
+    dialer: Arc<TunnelDialer>,
     report: impl Fn() -> String,
     mut stopping: watch::Receiver<bool>,
 ) {
     let ticking = async {
-        while dialer.membership.lead() != Lead::Own {
+        while dialer.membership.lead() != CurrentLeader::Own {
             for _ in 0..TICKS_PER_SWEEP {
                 tokio::time::sleep(TICK).await;
                 dialer.membership.check_lease();
@@ -95,7 +102,7 @@ async fn keep(
 impl ClusterPorts {
     pub(super) fn new(
         config: &Arc<Config>,
-        (clock, wrap_timing): (&Clock, Wrap<Arc<dyn Timing>>),
+        (clock, wrap_timing): (&Clock, TestWrap<Arc<dyn ClusterTiming>>),
         shared: &Shared,
         sockets: BoundSockets,
         keys: Keys,
@@ -110,28 +117,36 @@ impl ClusterPorts {
             MemberKey::generate().map_err(|error| StartError(format!("no key for tunnels can be made: {error}")))?;
         let tunnel_at = tunnels.local_addr().map_err(|error| StartError(format!("cluster.bind: {error}")))?;
         let contact = contact(config, &serving.listening, tunnel_at.port(), &key);
-        let membership = Arc::new(Membership::new(
+        let membership = Arc::new(ClusterMembership::new(
             wrap_timing(Arc::new(RealTiming::new(clock.clone()))),
             contact.settings.clone().unwrap_or_default(),
         ));
-        let dialer = Arc::new(Dialer { key, membership: Arc::clone(&membership) });
+        let dialer = Arc::new(TunnelDialer { key, membership: Arc::clone(&membership) });
         let reader =
-            FetchReader::new(Logs::Followed(Arc::clone(&membership)), config, clock.clone(), Arc::clone(metrics));
+            FetchReader::new(LogSource::Followed(Arc::clone(&membership)), config, clock.clone(), Arc::clone(metrics));
         let fetch = Arc::new(FollowerFetch { reader, config: Arc::clone(config) });
-        let following =
-            Following::new(Arc::clone(config), Arc::clone(metrics), Arc::clone(&dialer), Arc::clone(rounds), fetch);
+        let following = FollowerService::new(
+            Arc::clone(config),
+            Arc::clone(metrics),
+            Arc::clone(&dialer),
+            Arc::clone(rounds),
+            fetch,
+        );
         let observer = ConnectionObserver {
             metrics: Arc::clone(metrics),
             connected: Arc::clone(connected),
             wrong_listener: WrongListener::new(config, &sockets::ports(&serving.listening)),
             membership: Some(Arc::clone(&membership)),
         };
-        let network = Network::new(Arc::new(following.clone()), Arc::new(observer), NetLimits::new(config));
+        let network = NetworkState::new(Arc::new(following.clone()), Arc::new(observer), NetLimits::new(config));
         let why = Arc::clone(&membership.status);
         let member = Some((Arc::clone(&membership), keys.status(), Arc::clone(connected)));
         let rules = Arc::clone(&membership);
-        let gate = Gate::with_users(config, http_tls.admin.clone(), move || Some(Arc::clone(&rules.rules()?.access)));
-        let port = admin::Port { state: State::Waiting { metrics: Arc::clone(metrics), why, member }, gate };
+        let gate = AdminAuthenticator::with_users(config, http_tls.admin.clone(), move || {
+            Some(Arc::clone(&rules.rules()?.access))
+        });
+        let port =
+            admin::AdminServer { state: AdminState::Waiting { metrics: Arc::clone(metrics), why, member }, gate };
         let http = MemberPorts::new(Arc::clone(config), Arc::clone(&dialer), port);
         http_tls.report_to(metrics);
         serving.spawn(|stopping| Arc::clone(&http).serve_admin(admin_port, stopping));
@@ -188,7 +203,7 @@ impl ClusterPorts {
         let membership = Arc::clone(membership);
         let broker = Arc::clone(&self.broker);
         let as_follower = move || membership.rules().map(|rules| Arc::clone(&rules.access)).unwrap_or_default();
-        let access = move || -> Arc<Access> { broker.get().map_or_else(&as_follower, |broker| broker.access()) };
+        let access = move || -> Arc<AccessRules> { broker.get().map_or_else(&as_follower, |broker| broker.access()) };
         self.serving.serve_listeners(ports.listeners, keys.into_security(config, metrics, access), &self.network);
         if let Some((listener, at)) = ports.console {
             let http = Arc::clone(&self.http);
@@ -202,17 +217,17 @@ impl ClusterPorts {
     /// Passes all requests to the broker from now on, also those that are held and those of the followers.
     pub(super) fn lead(
         mut self,
-        ops: &Arc<Ops>,
-        handlers: Arc<dyn Service>,
+        ops: &Arc<BrokerOps>,
+        handlers: Arc<dyn RequestService>,
         leadership: Arc<Leadership>,
     ) -> Result<Serving, StartError> {
         self.broker.get_or_init(|| Arc::clone(&ops.broker));
         self.following.lead_with(handlers);
-        let gate = Gate::new(&ops.config, self.http_tls.admin.clone(), Some(Arc::clone(&ops.broker)));
+        let gate = AdminAuthenticator::new(&ops.config, self.http_tls.admin.clone(), Some(Arc::clone(&ops.broker)));
         let console = ops.timelines.is_some().then(|| Console::new(Arc::clone(ops), Arc::clone(&self.network)));
         self.open()?;
-        self.http.lead_with(admin::Port { state: State::Running(Arc::clone(ops)), gate }, console);
-        self.member.membership.set_lead(Lead::Own);
+        self.http.lead_with(admin::AdminServer { state: AdminState::Running(Arc::clone(ops)), gate }, console);
+        self.member.membership.set_lead(CurrentLeader::Own);
         // The last leader redirects clients until this broker's row says that it serves.
         leadership.refresh_members();
         self.member.metrics.set_following(false, false);

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use oncelog_config::Config;
-use oncelog_http::admin::{self, Gate, State};
+use oncelog_http::admin::{self, AdminAuthenticator, AdminState};
 use oncelog_metrics::Metrics;
 use oncelog_store::disk::Disk;
 use oncelog_store::meta::{accept_copy, read_cluster_id};
@@ -35,10 +35,10 @@ pub(super) async fn wait_for_data(config: &Config, fingerprint: DirFingerprint) 
     let metrics = Metrics::new(config, &[]).map_err(|error| StartError(format!("metrics: {error}")))?;
     metrics.hide_state();
     let reported = Arc::new(Mutex::new(why));
-    let state = State::Waiting { metrics: Arc::new(metrics), why: Arc::clone(&reported), member: None };
+    let state = AdminState::Waiting { metrics: Arc::new(metrics), why: Arc::clone(&reported), member: None };
     let failed = |error: io::Error| StartError(format!("admin.bind = {}: {error}", config.admin.bind));
     // Certificates in the data directory are missing too. The port is never served without its TLS.
-    let gate = http_tls("admin", config.admin.tls.as_ref()).map(|tls| Gate::new(config, tls, None));
+    let gate = http_tls("admin", config.admin.tls.as_ref()).map(|tls| AdminAuthenticator::new(config, tls, None));
     let listener = bind("admin.bind", &config.admin.bind)?.listen(BACKLOG).map_err(failed)?;
     let admin = listener.local_addr().map_err(failed)?;
     tracing::info!(%admin, data_dir = %config.data_dir.display(), "waiting for the data directory");

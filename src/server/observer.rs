@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use oncelog_broker::api::service::Peer;
-use oncelog_broker::net::{CloseReason, Observer};
-use oncelog_metrics::{AuthenticationResult, Credential, Metrics};
-use oncelog_runtime::cluster::{Lead, Membership};
+use oncelog_broker::api::service::ClientPeer;
+use oncelog_broker::net::{CloseReason, NetworkObserver};
+use oncelog_metrics::{AuthenticationResult, CredentialKind, Metrics};
+use oncelog_runtime::cluster::{ClusterMembership, CurrentLeader};
 use oncelog_runtime::events::fencing::ConnectedClients;
 use oncelog_wire::Api;
 
@@ -17,11 +17,11 @@ pub(super) struct ConnectionObserver {
     pub(super) connected: Arc<ConnectedClients>,
     pub(super) wrong_listener: WrongListener,
     /// A follower has a counter of its own, or a forwarded request would be counted on two brokers.
-    pub(super) membership: Option<Arc<Membership>>,
+    pub(super) membership: Option<Arc<ClusterMembership>>,
 }
 
-impl Observer for ConnectionObserver {
-    fn opened(&self, peer: &Peer) {
+impl NetworkObserver for ConnectionObserver {
+    fn opened(&self, peer: &ClientPeer) {
         let metrics = &self.metrics;
         metrics.connection_opened(&peer.listener);
         self.connected.opened(peer.address);
@@ -29,7 +29,7 @@ impl Observer for ConnectionObserver {
         self.wrong_listener.check(&peer.listener, peer.address.ip(), metrics);
     }
 
-    fn closed(&self, peer: &Peer, end: &CloseReason) {
+    fn closed(&self, peer: &ClientPeer, end: &CloseReason) {
         if let CloseReason::Denied(denial) = end {
             let (_, reason) = denial.labels();
             self.metrics.connection_refused(reason);
@@ -39,7 +39,7 @@ impl Observer for ConnectionObserver {
         self.connected.clients.closed(peer.connection);
     }
 
-    fn authenticated(&self, credential: Credential, result: AuthenticationResult) {
+    fn authenticated(&self, credential: CredentialKind, result: AuthenticationResult) {
         self.metrics.authenticated(credential, result);
     }
 
@@ -48,7 +48,7 @@ impl Observer for ConnectionObserver {
     }
 
     fn responded(&self, api: Api, elapsed: Duration, _bytes: usize) {
-        if self.membership.as_ref().is_none_or(|membership| membership.lead() == Lead::Own) {
+        if self.membership.as_ref().is_none_or(|membership| membership.lead() == CurrentLeader::Own) {
             self.metrics.request_answered(api.key(), elapsed);
         }
     }

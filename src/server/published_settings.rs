@@ -3,18 +3,20 @@
 
 use ring::digest::{SHA256, digest};
 
-use oncelog_cluster::members::settings::{Login, Settings, Strictness};
-use oncelog_config::{ClientAuth, Config, IsolationLevel, Jwks, Listener, Mechanism, OAuth, Tls};
+use oncelog_cluster::members::settings::{AclStrictness, LoginMethod, MemberSettings};
+use oncelog_config::{
+    ClientAuth, Config, IsolationLevel, JwksLocation, ListenerConfig, Mechanism, OAuthConfig, TlsConfig,
+};
 use oncelog_engine::{SortedMap, SortedSet};
 
 /// The previous release lacks these, so that its members would always differ.
 const UNPUBLISHED: [&str; 2] = ["topics.max_compaction_lag_ms", "producers.id_expiration_ms"];
 
-pub(super) fn of(config: &Config) -> Settings {
+pub(super) fn of(config: &Config) -> MemberSettings {
     let strictness = match (config.acl.enabled, config.acl.allow_everyone_if_no_acl_found) {
-        (false, _) => Strictness::Off,
-        (true, true) => Strictness::AllowsUnlisted,
-        (true, false) => Strictness::Strict,
+        (false, _) => AclStrictness::Off,
+        (true, true) => AclStrictness::AllowsUnlisted,
+        (true, false) => AclStrictness::Strict,
     };
     let mut values = general_values(config);
     let mut logins = Vec::new();
@@ -27,15 +29,15 @@ pub(super) fn of(config: &Config) -> Settings {
     values.insert("admin.client_auth".to_owned(), format!("{client_auth:?}").to_lowercase());
     values.insert("admin.auth".to_owned(), format!("{:?}", config.admin.auth).to_lowercase());
     if client_auth != ClientAuth::Required {
-        logins.push(Login {
-            port: Login::ADMIN_PORT.to_owned(),
-            credential: Login::ANONYMOUS.to_owned(),
+        logins.push(LoginMethod {
+            port: LoginMethod::ADMIN_PORT.to_owned(),
+            credential: LoginMethod::ANONYMOUS.to_owned(),
             terms: String::new(),
             needs_certificate: false,
         });
     }
-    logins.extend(config.admin.tls.as_ref().and_then(|tls| by_certificate(Login::ADMIN_PORT, tls)));
-    Settings { strictness, transaction_version: config.transactions.version, values, logins }
+    logins.extend(config.admin.tls.as_ref().and_then(|tls| by_certificate(LoginMethod::ADMIN_PORT, tls)));
+    MemberSettings { strictness, transaction_version: config.transactions.version, values, logins }
 }
 
 fn general_values(config: &Config) -> SortedMap<String, String> {
@@ -54,7 +56,7 @@ fn general_values(config: &Config) -> SortedMap<String, String> {
     ];
     // Earlier releases lack these, and do not differ from a broker that has the defaults.
     let is_hiding = topics.isolation_level == IsolationLevel::ReadCommitted;
-    let isolation = is_hiding.then(|| (Settings::ISOLATION, topics.isolation_level.as_str().to_owned()));
+    let isolation = is_hiding.then(|| (MemberSettings::ISOLATION, topics.isolation_level.as_str().to_owned()));
     let prefixes = &transactions.max_timeout_ms_by_prefix;
     let limits = prefixes.iter().map(|limit| format!("{}:{}", limit.prefix, limit.max_ms));
     let timeouts = (!prefixes.is_empty()).then(|| ("transactions.max_timeout_ms_by_prefix", summary(limits)));
@@ -64,16 +66,16 @@ fn general_values(config: &Config) -> SortedMap<String, String> {
     values.map(|(key, value)| (key.to_owned(), value)).chain(lifetimes).collect()
 }
 
-fn logins_of(port: &str, listener: &Listener, config: &Config) -> Vec<Login> {
+fn logins_of(port: &str, listener: &ListenerConfig, config: &Config) -> Vec<LoginMethod> {
     let needs_certificate = listener.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
-    let login = |credential: &str, terms: String| Login {
+    let login = |credential: &str, terms: String| LoginMethod {
         port: port.to_owned(),
         credential: credential.to_owned(),
         terms,
         needs_certificate,
     };
     if listener.mechanisms.is_empty() {
-        let anonymous = (!needs_certificate).then(|| login(Login::ANONYMOUS, String::new()));
+        let anonymous = (!needs_certificate).then(|| login(LoginMethod::ANONYMOUS, String::new()));
         return anonymous.into_iter().chain(listener.tls.as_ref().and_then(|tls| by_certificate(port, tls))).collect();
     }
     // Passwords are stored in the cluster, so all members verify them alike.
@@ -83,29 +85,30 @@ fn logins_of(port: &str, listener: &Listener, config: &Config) -> Vec<Login> {
     mechanisms.into_iter().map(|mechanism| login(mechanism.as_str(), terms(mechanism))).collect()
 }
 
-fn by_certificate(port: &str, tls: &Tls) -> Option<Login> {
-    (tls.client_auth != ClientAuth::None).then(|| Login {
+fn by_certificate(port: &str, tls: &TlsConfig) -> Option<LoginMethod> {
+    (tls.client_auth != ClientAuth::None).then(|| LoginMethod {
         port: port.to_owned(),
-        credential: Login::CERTIFICATE.to_owned(),
+        credential: LoginMethod::CERTIFICATE.to_owned(),
         terms: short_digest(&tls.principal_rules),
         needs_certificate: true,
     })
 }
 
 /// The path of a file says nothing about its keys, and may differ between machines.
-fn token_terms(OAuth { jwks, issuer, audience, subject_claim, .. }: &OAuth) -> String {
+fn token_terms(OAuthConfig { jwks, issuer, audience, subject_claim, .. }: &OAuthConfig) -> String {
     let keys = match jwks {
-        Jwks::Url(url) => url.as_str(),
-        Jwks::File(_) => "",
+        JwksLocation::Url(url) => url.as_str(),
+        JwksLocation::File(_) => "",
     };
     let audience: SortedSet<&String> = audience.iter().collect();
     short_digest(&format!("{:?}", (keys, issuer, Vec::from_iter(audience), subject_claim)))
 }
 
-fn listener_text(listener: &Listener, logins: &[Login]) -> String {
-    let text = |Login { credential, terms, .. }: &Login| format!("{credential} {terms}").trim_end().to_owned();
+fn listener_text(listener: &ListenerConfig, logins: &[LoginMethod]) -> String {
+    let text =
+        |LoginMethod { credential, terms, .. }: &LoginMethod| format!("{credential} {terms}").trim_end().to_owned();
     let credentials: Vec<String> = logins.iter().map(text).collect();
-    let needs_both = logins.iter().any(|login| login.needs_certificate && login.credential != Login::CERTIFICATE);
+    let needs_both = logins.iter().any(|login| login.needs_certificate && login.credential != LoginMethod::CERTIFICATE);
     let more = if needs_both { ", each with a certificate" } else { "" };
     format!("{} ({}{more})", listener.protocol().as_str(), credentials.join(", "))
 }

@@ -1,24 +1,24 @@
-//! Steps 3 to 6 of `startup.rs`: opens the rows, and gives the runtime's [`Recovery`] the real disk and clock.
+//! Steps 3 to 6 of `startup.rs`: opens the rows, and gives the runtime's [`RecoveryInputs`] the real disk and clock.
 
 use super::serving::Shared;
 use super::settings::{PartitionSources, coordinator_limits, defaults, space_limits};
 use super::startup::stage;
-use super::{StartError, Wrap, lifetimes, restart};
-use oncelog_broker::telemetry::Traces;
+use super::{StartError, TestWrap, lifetimes, restart};
+use oncelog_broker::telemetry::BrokerTracer;
 use oncelog_clock::Clock;
-use oncelog_config::{Config, Lifetimes};
+use oncelog_config::{Config, LifetimeSettings};
 use oncelog_engine::TopicId;
 use oncelog_engine::log::epochs::topic_id_text;
-use oncelog_runtime::events::timelines::Timelines;
-use oncelog_runtime::events::{Events, TxnTracer};
+use oncelog_runtime::events::timelines::TxnTimelines;
+use oncelog_runtime::events::{EventReaders, TxnTracer};
 use oncelog_runtime::owners::partition::{RECOVERY_POINT_BYTES, UnverifiedTotal};
-use oncelog_runtime::recovery::startup::{self, DataDir, Recovery, RowStore};
+use oncelog_runtime::recovery::startup::{self, DataDir, RecoveryInputs, RowStore};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::log::case_of;
-use oncelog_store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta};
+use oncelog_store::meta::{BootFacts, CacheTrust, CoordinatorStore, DirContents, MetaDb};
 use oncelog_store::os_disk::OsDisk;
-use oncelog_store::space::Space;
+use oncelog_store::space::DiskSpace;
 use oncelog_store::this_boot;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,27 +28,27 @@ pub(super) struct Inputs {
     pub(super) config: Arc<Config>,
     pub(super) clock: Clock,
     pub(super) shared: Shared,
-    pub(super) wrap_store: Wrap<Box<dyn CoordinatorStore>>,
-    pub(super) traces: Option<Arc<Traces>>,
-    pub(super) timelines: Option<Arc<Timelines>>,
+    pub(super) wrap_store: TestWrap<Box<dyn CoordinatorStore>>,
+    pub(super) traces: Option<Arc<BrokerTracer>>,
+    pub(super) timelines: Option<Arc<TxnTimelines>>,
 }
 
 /// Step 3: opens or creates `meta.db`. That writes a little, so it may free `reserve.bin` on a full disk.
 pub(super) fn open_data_dir(
     config: &Config,
     clock: &Clock,
-    wrap_disk: Wrap<Arc<dyn Disk>>,
-    traces: Option<&Arc<Traces>>,
+    wrap_disk: TestWrap<Arc<dyn Disk>>,
+    traces: Option<&Arc<BrokerTracer>>,
 ) -> Result<DataDir, StartError> {
     let disk = wrap_disk(Arc::new(OsDisk::new(&config.data_dir).map_err(|error| StartError(error.to_string()))?));
     let fresh_cluster_id = topic_id_text(TopicId(*uuid::Uuid::new_v4().as_bytes()));
-    let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
+    let space = Arc::new(DiskSpace::new(Arc::clone(&disk), space_limits(config)));
     let wall_ms = clock.now().wall_ms;
     if restart::may_have_lost_writes() {
         // The previous process may have been unable to do this on its failing disk.
         this_boot::forget(&*disk)?;
     }
-    let open = || Meta::open(&disk, &config.data_dir, &fresh_cluster_id, wall_ms);
+    let open = || MetaDb::open(&disk, &config.data_dir, &fresh_cluster_id, wall_ms);
     let (meta, boot, wal) = stage(traces, "open data directory")
         .in_scope(|| match open() {
             Err(StoreError::Full(_)) if space.spend_reserve()? => open(),
@@ -71,7 +71,7 @@ pub(super) fn open_data_dir(
 }
 
 /// Logs whether the last shutdown was clean, which explains the time that recovery takes, and the durability in effect.
-fn log_opened(boot: &Boot, config: &Config) {
+fn log_opened(boot: &BootFacts, config: &Config) {
     let clean = boot.clean;
     let incarnation = boot.starts.current();
     let durability = config.durability;
@@ -91,7 +91,7 @@ fn log_opened(boot: &Boot, config: &Config) {
 
 /// The recovered owners, and where their logs are.
 pub(super) struct Recovered {
-    pub(super) owners: startup::Recovered,
+    pub(super) owners: startup::RecoveredState,
     pub(super) sources: PartitionSources,
 }
 
@@ -99,7 +99,7 @@ pub(super) struct Recovered {
 pub(super) fn recover(
     inputs: Inputs,
     data_dir: DataDir,
-    of_last_leader: Option<&Lifetimes>,
+    of_last_leader: Option<&LifetimeSettings>,
 ) -> Result<Recovered, StartError> {
     let Inputs { config, clock, shared, wrap_store, traces, timelines } = inputs;
     let _span = stage(traces.as_ref(), "recover").entered();
@@ -107,11 +107,11 @@ pub(super) fn recover(
     let defaults = defaults(&config, case_of(&*data_dir.disk)?);
     defaults.levels.check().map_err(StartError)?;
     let sources = PartitionSources { disk: Arc::clone(&data_dir.disk), defaults, clean: data_dir.boot.clean };
-    let recovery = Recovery {
+    let recovery = RecoveryInputs {
         limits: coordinator_limits(&config),
         config: Arc::clone(&config),
         clock: clock.clone(),
-        events: Events::new(shared.metrics)
+        events: EventReaders::new(shared.metrics)
             .with_connected(shared.connected)
             .with_tracer(tracer)
             .with_timelines(timelines),

@@ -16,7 +16,7 @@ use oncelog_config::Config;
 use super::serving::log_ports;
 use super::startup::{Progress, open, stage};
 use super::threads::thread;
-use super::{Dependencies, Running, StartError, missing_data, restart};
+use super::{BrokerDependencies, RunningBroker, StartError, missing_data, restart};
 
 /// Signals within this time count as one, because a terminal and a parent process may both forward the same signal.
 const DEBOUNCE: Duration = Duration::from_secs(1);
@@ -24,7 +24,7 @@ const DEBOUNCE: Duration = Duration::from_secs(1);
 const LEAVING: Duration = Duration::from_secs(1);
 
 /// Runs the broker until SIGTERM or SIGINT, then shuts it down cleanly. A second signal interrupts the shutdown.
-pub async fn serve(config: Config, dependencies: Dependencies) -> Result<(), StartError> {
+pub async fn serve(config: Config, dependencies: BrokerDependencies) -> Result<(), StartError> {
     let failed = |error| StartError(format!("cannot register signal handlers: {error}"));
     let listen = |kind| signal(kind).map_err(failed);
     let mut signals = (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
@@ -57,7 +57,11 @@ async fn next((terminate, interrupt): &mut (Signal, Signal)) {
 }
 
 /// Runs the broker until `stop` completes, then shuts it down.
-async fn run(config: Config, dependencies: Dependencies, stop: impl Future<Output = ()>) -> Result<(), StartError> {
+async fn run(
+    config: Config,
+    dependencies: BrokerDependencies,
+    stop: impl Future<Output = ()>,
+) -> Result<(), StartError> {
     let reported = config.clone();
     let progress = Arc::new(Progress::default());
     let mut stop = pin!(stop);
@@ -97,9 +101,9 @@ async fn run(config: Config, dependencies: Dependencies, stop: impl Future<Outpu
 /// Interrupting it is as safe as a crash: the next startup repeats the work.
 async fn start_in_background(
     config: Config,
-    dependencies: Dependencies,
+    dependencies: BrokerDependencies,
     progress: Arc<Progress>,
-) -> Result<Option<Running>, StartError> {
+) -> Result<Option<RunningBroker>, StartError> {
     restart::pause().await;
     if let Some(fingerprint) = restart::previous_data_dir() {
         missing_data::wait_for_data(&config, fingerprint).await?;

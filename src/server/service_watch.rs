@@ -7,9 +7,9 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use oncelog_backends::postgres::Database;
-use oncelog_cluster::backend::{Objects, Outage};
-use oncelog_cluster::findings::{DatabaseNeeds, Finding, try_requests};
+use oncelog_backends::postgres::PostgresDatabase;
+use oncelog_cluster::backend::{BucketObjects, Outage};
+use oncelog_cluster::findings::{DatabaseNeeds, ServiceFinding, try_requests};
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_metrics::ServiceProblem;
 
@@ -24,11 +24,11 @@ const CALM_TICKS: u64 = 30;
 const ALERT_TICKS: u64 = 5;
 
 struct ServiceWatch {
-    database: Database,
-    objects: Arc<dyn Objects>,
+    database: PostgresDatabase,
+    objects: Arc<dyn BucketObjects>,
     needs: DatabaseNeeds,
-    of_database: Vec<Finding>,
-    of_bucket: Option<Finding>,
+    of_database: Vec<ServiceFinding>,
+    of_bucket: Option<ServiceFinding>,
     /// Every try uses this object, because keys that may not delete would leave one each time.
     probe_name: String,
     /// The fingerprints of the secrets that were tried last.
@@ -47,9 +47,9 @@ enum Login {
 }
 
 impl ServiceWatch {
-    fn step(&mut self, tick: u64) -> Vec<Finding> {
+    fn step(&mut self, tick: u64) -> Vec<ServiceFinding> {
         let secrets = self.database.fingerprint();
-        let period = if self.of_database.iter().any(Finding::is_problem) { ALERT_TICKS } else { CALM_TICKS };
+        let period = if self.of_database.iter().any(ServiceFinding::is_problem) { ALERT_TICKS } else { CALM_TICKS };
         if secrets != self.database_secrets {
             self.login = Login::Changed;
             self.database_secrets = secrets;
@@ -68,7 +68,7 @@ impl ServiceWatch {
     }
 
     fn look_at_database(&mut self) {
-        let is_login = |finding: &Finding| matches!(finding, Finding::DatabaseLogin(_));
+        let is_login = |finding: &ServiceFinding| matches!(finding, ServiceFinding::DatabaseLogin(_));
         let refusal = match self.database.inspect() {
             Ok(facts)
                 if self.login == Login::Changed && self.cluster_id.is_some() && facts.cluster_id != self.cluster_id =>
@@ -86,21 +86,21 @@ impl ServiceWatch {
                 self.cluster_id.clone_from(&facts.cluster_id);
                 self.of_database = facts.findings(self.needs);
                 // The leader sees this in every roster.
-                self.of_database.retain(|finding| *finding != Finding::NoStandby);
+                self.of_database.retain(|finding| *finding != ServiceFinding::NoStandby);
                 None
             }
             Err(error) if error.outage == Outage::Lasting || self.login == Login::Changed => Some(error.why),
             Err(_) => return,
         };
         self.of_database.retain(|finding| !is_login(finding));
-        self.of_database.extend(self.database_secrets.clone().err().or(refusal).map(Finding::DatabaseLogin));
+        self.of_database.extend(self.database_secrets.clone().err().or(refusal).map(ServiceFinding::DatabaseLogin));
     }
 
     fn try_bucket(&mut self) {
         let name = &self.probe_name;
         let tried =
             self.bucket_keys.clone().and_then(|_| try_requests(&*self.objects, name).map_err(|error| error.why));
-        self.of_bucket = tried.err().map(Finding::BucketKeys);
+        self.of_bucket = tried.err().map(ServiceFinding::BucketKeys);
         if self.of_bucket.is_none() {
             tracing::info!("the changed keys for the bucket work");
         }
@@ -114,30 +114,37 @@ pub fn database_needs(settings: &Cluster) -> DatabaseNeeds {
     }
 }
 
-fn label(finding: &Finding) -> Option<ServiceProblem> {
+fn label(finding: &ServiceFinding) -> Option<ServiceProblem> {
     match finding {
-        Finding::FsyncOff => Some(ServiceProblem::FsyncOff),
-        Finding::StandbyAway => Some(ServiceProblem::StandbyAway),
-        Finding::SlotHoldsWal(_) => Some(ServiceProblem::SlotHoldsWal),
-        Finding::SlotLost(_) => Some(ServiceProblem::SlotLost),
-        Finding::OldTransactionIds => Some(ServiceProblem::OldTransactionIds),
-        Finding::DatabaseLogin(_) => Some(ServiceProblem::DatabaseLogin),
-        Finding::BucketKeys(_) => Some(ServiceProblem::BucketKeys),
-        Finding::NoStandby | Finding::NoSpareStandby | Finding::UnlimitedSlots | Finding::RecordsInLog => None,
+        ServiceFinding::FsyncOff => Some(ServiceProblem::FsyncOff),
+        ServiceFinding::StandbyAway => Some(ServiceProblem::StandbyAway),
+        ServiceFinding::SlotHoldsWal(_) => Some(ServiceProblem::SlotHoldsWal),
+        ServiceFinding::SlotLost(_) => Some(ServiceProblem::SlotLost),
+        ServiceFinding::OldTransactionIds => Some(ServiceProblem::OldTransactionIds),
+        ServiceFinding::DatabaseLogin(_) => Some(ServiceProblem::DatabaseLogin),
+        ServiceFinding::BucketKeys(_) => Some(ServiceProblem::BucketKeys),
+        ServiceFinding::NoStandby
+        | ServiceFinding::NoSpareStandby
+        | ServiceFinding::UnlimitedSlots
+        | ServiceFinding::RecordsInLog => None,
     }
 }
 
-fn log_changes(before: &[Finding], now: &[Finding]) {
+fn log_changes(before: &[ServiceFinding], now: &[ServiceFinding]) {
     for finding in now.iter().filter(|finding| !before.contains(finding)) {
         tracing::warn!("{finding}");
     }
-    if before.iter().any(Finding::is_problem) && !now.iter().any(Finding::is_problem) {
+    if before.iter().any(ServiceFinding::is_problem) && !now.iter().any(ServiceFinding::is_problem) {
         tracing::info!("the problems with the database and the bucket have ended");
     }
 }
 
 /// The thread runs while the broker follows and while it leads.
-pub(super) fn start(member: &Member, database: Database, objects: Arc<dyn Objects>) -> Result<(), StartError> {
+pub(super) fn start(
+    member: &Member,
+    database: PostgresDatabase,
+    objects: Arc<dyn BucketObjects>,
+) -> Result<(), StartError> {
     for sentence in database.ignored_variables() {
         tracing::warn!("{sentence}");
     }
@@ -163,7 +170,7 @@ pub(super) fn start(member: &Member, database: Database, objects: Arc<dyn Object
             let Some(membership) = Weak::upgrade(&membership) else { return };
             log_changes(&before, &now);
             metrics.set_service_problems(&now.iter().filter_map(label).collect::<Vec<_>>());
-            membership.set_problems(now.iter().filter(|it| it.is_problem()).map(Finding::to_string).collect());
+            membership.set_problems(now.iter().filter(|it| it.is_problem()).map(ServiceFinding::to_string).collect());
             drop(membership);
             before = now;
             std::thread::sleep(TICK);
@@ -183,10 +190,10 @@ mod tests {
     fn only_its_own_setting_excuses_a_database_without_fsync() {
         let facts = ServerFacts { is_primary: true, has_fsync: false, ..ServerFacts::default() };
         for (database_replication, database_needs_fsync, finding) in [
-            (DatabaseReplication::Storage, true, Some(Finding::FsyncOff)),
+            (DatabaseReplication::Storage, true, Some(ServiceFinding::FsyncOff)),
             (DatabaseReplication::Storage, false, None),
             (DatabaseReplication::None, false, None),
-            (DatabaseReplication::Standby, false, Some(Finding::NoStandby)),
+            (DatabaseReplication::Standby, false, Some(ServiceFinding::NoStandby)),
         ] {
             let settings = Cluster { database_replication, database_needs_fsync, ..Config::builtin().cluster };
             assert_eq!(facts.findings(database_needs(&settings)), Vec::from_iter(finding), "{database_replication:?}");

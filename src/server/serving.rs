@@ -7,13 +7,13 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use oncelog_broker::api::service::Service;
-use oncelog_broker::net::{NetLimits, Network, Security};
+use oncelog_broker::api::service::RequestService;
+use oncelog_broker::net::{ListenerSecurity, NetLimits, NetworkState};
 use oncelog_config::{Config, ListenerName};
-use oncelog_http::admin::Ops;
+use oncelog_http::admin::BrokerOps;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::events::fencing::ConnectedClients;
-use oncelog_runtime::scheduler::rounds::Rounds;
+use oncelog_runtime::scheduler::rounds::RoundQueue;
 
 use super::StartError;
 use super::http_ports::{self, HttpTls};
@@ -27,7 +27,7 @@ use super::wrong_listener::WrongListener;
 pub(super) struct Shared {
     pub(super) metrics: Arc<Metrics>,
     pub(super) connected: Arc<ConnectedClients>,
-    pub(super) rounds: Arc<Rounds>,
+    pub(super) rounds: Arc<RoundQueue>,
 }
 
 /// Dropping it ends the tasks.
@@ -51,8 +51,8 @@ impl Serving {
         listening: Vec<(ListenerName, SocketAddr)>,
         keys: Keys,
         http_tls: HttpTls,
-        ops: &Arc<Ops>,
-        handlers: Arc<dyn Service>,
+        ops: &Arc<BrokerOps>,
+        handlers: Arc<dyn RequestService>,
         Shared { metrics, connected, .. }: Shared,
     ) -> Result<Self, StartError> {
         let mut serving = Self::new(listening, &admin)?;
@@ -61,7 +61,7 @@ impl Serving {
         let security = keys.into_security(config, &metrics, move || broker.access());
         let wrong_listener = WrongListener::new(config, &ops.bound);
         let observer = ConnectionObserver { metrics, connected, wrong_listener, membership: None };
-        let network = Network::new(handlers, Arc::new(observer), NetLimits::new(config));
+        let network = NetworkState::new(handlers, Arc::new(observer), NetLimits::new(config));
         serving.serve_listeners(clients.listeners, security, &network);
         let console;
         (console, serving.console) = clients.console.unzip();
@@ -80,8 +80,8 @@ impl Serving {
     pub(super) fn serve_listeners(
         &mut self,
         listeners: Vec<(ListenerName, TcpListener)>,
-        security: Vec<Security>,
-        network: &Arc<Network>,
+        security: Vec<ListenerSecurity>,
+        network: &Arc<NetworkState>,
     ) {
         for ((name, listener), security) in listeners.into_iter().zip(security) {
             self.spawn(|stopping| oncelog_broker::net::serve(listener, name, security, Arc::clone(network), stopping));

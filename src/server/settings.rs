@@ -5,26 +5,26 @@ use std::sync::Arc;
 
 use oncelog_config::{Config, Storage};
 use oncelog_engine::PartitionId;
-use oncelog_engine::catalog::{Case, Catalog, Defaults, Replication, Topic};
+use oncelog_engine::catalog::{Catalog, NameCase, ReplicationPolicy, Topic, TopicDefaults};
 use oncelog_engine::coordinator::rows::PartitionRow;
-use oncelog_engine::coordinator::{CoordinatorLimits, Portions};
+use oncelog_engine::coordinator::{CoordinatorLimits, JobPortions};
 use oncelog_engine::log::segments::jittered_segment_ms;
 use oncelog_engine::log::segments::partition_dir;
-use oncelog_engine::log::{Retention, SegmentSettings};
+use oncelog_engine::log::{RetentionLimits, SegmentSettings};
 use oncelog_runtime::messages::{CatalogUpdate, PartitionConfig};
 use oncelog_runtime::owners::partition::load::PartitionSource;
-use oncelog_runtime::scheduler::partitions::Partitions;
+use oncelog_runtime::scheduler::partitions::PartitionTable;
 use oncelog_store::disk::Disk;
 use oncelog_store::space::SpaceLimits;
 
-pub(super) fn defaults(config: &Config, case: Case) -> Defaults {
-    Defaults {
+pub(super) fn defaults(config: &Config, case: NameCase) -> TopicDefaults {
+    TopicDefaults {
         partitions: config.topics.default_partitions,
         node_id: config.cluster.node_id,
         replication: match (config.cluster.is_enabled, config.topics.accept_replication_factor) {
-            (true, _) => Replication::Cluster,
-            (false, true) => Replication::Clamp,
-            (false, false) => Replication::Refuse,
+            (true, _) => ReplicationPolicy::Cluster,
+            (false, true) => ReplicationPolicy::Clamp,
+            (false, false) => ReplicationPolicy::Refuse,
         },
         case,
         has_history: config.transactions.history,
@@ -50,7 +50,7 @@ fn entry_bytes(lease_ms: i64) -> usize {
 
 pub(super) fn coordinator_limits(config: &Config) -> CoordinatorLimits {
     CoordinatorLimits {
-        portions: Portions::default(),
+        portions: JobPortions::default(),
         groups: config.groups.max_groups,
         transactional_ids: config.transactions.max_ids,
         acls: config.acl.max_acls,
@@ -64,13 +64,13 @@ pub(super) fn coordinator_limits(config: &Config) -> CoordinatorLimits {
 /// Derives the location and settings of a partition from its row, its topic and the broker's defaults.
 pub(super) struct PartitionSources {
     pub(super) disk: Arc<dyn Disk>,
-    pub(super) defaults: Defaults,
+    pub(super) defaults: TopicDefaults,
     pub(super) clean: bool,
 }
 
 impl PartitionSources {
     /// Adds new partitions, and sends changed topic settings to existing ones.
-    pub(super) fn add(&self, update: &CatalogUpdate, partitions: &Partitions) {
+    pub(super) fn add(&self, update: &CatalogUpdate, partitions: &PartitionTable) {
         for (part, row) in &update.created {
             if let Some(source) = self.of(&update.catalog, row) {
                 partitions.add(*part, source);
@@ -105,6 +105,6 @@ impl PartitionSources {
         let log =
             SegmentSettings::of(&settings, jittered_segment_ms(settings.segment_ms, settings.segment_jitter_ms, part));
         let timestamp_type = settings.timestamp_type;
-        PartitionConfig { log, timestamp_type, retention: Retention::of(&settings) }
+        PartitionConfig { log, timestamp_type, retention: RetentionLimits::of(&settings) }
     }
 }

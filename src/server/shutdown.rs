@@ -20,7 +20,7 @@ use oncelog_runtime::messages::CoordinatorMessage;
 use oncelog_runtime::waiting::sleeper::SweepMessage;
 
 use super::leader::Leader;
-use super::{Running, StartError, Threads};
+use super::{RunningBroker, StartError, Threads};
 
 /// How long a clean shutdown waits for partitions to become idle.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -39,7 +39,7 @@ const HEARTBEATS: Duration = Duration::from_millis(3_500);
 /// The time for the answers to the requests that are still held then.
 const LAST_ANSWERS: Duration = Duration::from_millis(100);
 
-impl Running {
+impl RunningBroker {
     /// Shuts down cleanly. After an error, the next startup recovers as it would after a crash.
     pub async fn stop(mut self) -> Result<(), StartError> {
         let handing_over = match &self.leader {

@@ -7,7 +7,7 @@ use procfs::process::{FDTarget, all_processes};
 use tokio::net::{TcpListener, TcpSocket};
 
 use oncelog_config::{Config, HostPort, ListenerName};
-use oncelog_store::dir_lock::Process;
+use oncelog_store::dir_lock::HolderProcess;
 
 use super::StartError;
 use super::http_ports::ConsolePort;
@@ -164,7 +164,7 @@ fn limit_send_buffer(socket: &TcpSocket, memory_bytes: i64) {
 }
 
 /// Finds the process that listens at an address. Processes of other users or containers are not visible.
-fn listener_at(wanted: SocketAddr) -> Option<Process> {
+fn listener_at(wanted: SocketAddr) -> Option<HolderProcess> {
     let sockets = tcp().into_iter().chain(tcp6()).flatten();
     let found = sockets.filter(|socket| socket.state == TcpState::Listen && collide(socket.local_address, wanted));
     let inodes: Vec<u64> = found.map(|socket| socket.inode).collect();
@@ -176,7 +176,7 @@ fn listener_at(wanted: SocketAddr) -> Option<Process> {
         targets.into_iter().any(|target| matches!(target, FDTarget::Socket(inode) if inodes.contains(&inode)))
     };
     let holder = all_processes().ok()?.flatten().find(has_it)?;
-    u32::try_from(holder.pid).ok().map(Process::of)
+    u32::try_from(holder.pid).ok().map(HolderProcess::of)
 }
 
 /// Whether two sockets cannot listen at these addresses at the same time.

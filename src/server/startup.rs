@@ -32,21 +32,21 @@ use super::take_over::take_over;
 use tokio::sync::watch;
 use tracing::Span;
 
-use oncelog_broker::api::{self, Ctx, Handlers};
-use oncelog_broker::telemetry::{self, Traces};
+use oncelog_broker::api::{self, ApiHandlers, Ctx};
+use oncelog_broker::telemetry::{self, BrokerTracer};
 use oncelog_clock::Clock;
 use oncelog_config::{Config, ListenerName};
-use oncelog_http::admin::Ops;
+use oncelog_http::admin::BrokerOps;
 use oncelog_http::console;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::broker::{Broker, Identity};
+use oncelog_runtime::broker::{Broker, BrokerIdentity};
 use oncelog_runtime::cluster::Leadership;
 use oncelog_runtime::owners::coordinator::Coordinator;
-use oncelog_runtime::owners::faults::Faults;
+use oncelog_runtime::owners::faults::InjectedFaults;
 use oncelog_runtime::owners::partition::PartitionSettings;
 use oncelog_runtime::recovery::startup;
-use oncelog_runtime::scheduler::inbox::Inbox;
-use oncelog_runtime::scheduler::rounds::Rounds;
+use oncelog_runtime::scheduler::inbox::CoordinatorInbox;
+use oncelog_runtime::scheduler::rounds::RoundQueue;
 use oncelog_runtime::scheduler::router::{OnBroken, Router, RouterParts};
 use oncelog_runtime::scheduler::stalls::StallWatch;
 use oncelog_runtime::{dead_letters, history};
@@ -63,7 +63,9 @@ use super::serving::{Serving, Shared};
 use super::settings::PartitionSources;
 use super::shutdown::stop_owners;
 use super::sockets::{self, BoundSockets, Ports};
-use super::{Dependencies, Running, StartError, Threads, check, declared, declared_access, local_token, open_files};
+use super::{
+    BrokerDependencies, RunningBroker, StartError, Threads, check, declared, declared_access, local_token, open_files,
+};
 
 /// How many times to retry if the data directory is already locked.
 const LOCK_TRIES: u32 = 20;
@@ -86,17 +88,17 @@ impl Drop for Progress {
 }
 
 /// Starts a broker. When this returns, clients are served, in cluster mode by this broker as the leader.
-pub async fn start(config: Config, dependencies: Dependencies) -> Result<Running, StartError> {
+pub async fn start(config: Config, dependencies: BrokerDependencies) -> Result<RunningBroker, StartError> {
     open(config, dependencies, &Progress::default()).await?.ok_or_else(|| StartError("the broker has left".to_owned()))
 }
 
 /// Runs all steps. Returns `None` if a follower has left as it was asked to.
 pub(super) async fn open(
     mut config: Config,
-    dependencies: Dependencies,
+    dependencies: BrokerDependencies,
     progress: &Progress,
-) -> Result<Option<Running>, StartError> {
-    let Dependencies { clock, wrap_disk, wrap_store, wrap_timing, on_broken, traces, back_ends } = dependencies;
+) -> Result<Option<RunningBroker>, StartError> {
+    let BrokerDependencies { clock, wrap_disk, wrap_store, wrap_timing, on_broken, traces, back_ends } = dependencies;
     check::refuse_ignored_settings(&config)?;
 
     // 1. Bind.
@@ -167,12 +169,12 @@ pub(super) async fn open(
 
     // 9. Listen.
     progress.is_listening.store(true, Ordering::SeqCst);
-    let mut ops = Ops::new(Arc::clone(&broker), config, sockets::ports(&listening), traces.clone(), timelines);
+    let mut ops = BrokerOps::new(Arc::clone(&broker), config, sockets::ports(&listening), traces.clone(), timelines);
     ops.token_keys = token_keys;
     let Serving { listening, admin, console, stop, tasks } = accept(waiting, listening, ops, shared, traces)?;
     let waited = leader.as_ref().map(|leader| leader.waited).unwrap_or_default();
     broker.metrics().started(broker.clock().exact().saturating_sub(waited), broker.clock().now().wall_ms);
-    Ok(Some(Running { listening, admin, console, broker, stop, tasks, threads, leader, _lock: lock }))
+    Ok(Some(RunningBroker { listening, admin, console, broker, stop, tasks, threads, leader, _lock: lock }))
 }
 
 /// The ports while the broker recovers.
@@ -185,14 +187,15 @@ enum Waiting {
 fn accept(
     waiting: Waiting,
     listening: Vec<(ListenerName, SocketAddr)>,
-    ops: Ops,
+    ops: BrokerOps,
     shared: Shared,
-    traces: Option<Arc<Traces>>,
+    traces: Option<Arc<BrokerTracer>>,
 ) -> Result<Serving, StartError> {
     let advertised = sockets::advertised(&ops.config, &listening).into_iter();
     let advertised = advertised.map(|(name, address)| (name, address.host, address.port)).collect();
     let ctx = Ctx { broker: Arc::clone(&ops.broker), config: Arc::clone(&ops.config), advertised };
-    let handlers = Handlers::new(Arc::new(ctx)).traced(traces.map(|traces| traces as Arc<dyn api::traces::Traces>));
+    let handlers =
+        ApiHandlers::new(Arc::new(ctx)).traced(traces.map(|traces| traces as Arc<dyn api::traces::RequestTracer>));
     let ops = Arc::new(ops);
     let handlers = Arc::new(handlers);
     let mut serving = match waiting {
@@ -264,12 +267,12 @@ fn start_owners(
     config: &Config,
     clock: Clock,
     recovered: Recovered,
-    rounds: Arc<Rounds>,
+    rounds: Arc<RoundQueue>,
     leadership: Option<Arc<Leadership>>,
     on_broken: OnBroken,
 ) -> Result<(Threads, Broker), StartError> {
     let Recovered { owners, sources } = recovered;
-    let startup::Recovered { state, store, settings, partitions, part_settings, boot } = owners;
+    let startup::RecoveredState { state, store, settings, partitions, part_settings, boot } = owners;
     let PartitionSettings { space, events, .. } = part_settings;
     let connected = events.connected();
     let defaults = sources.defaults.clone();
@@ -278,7 +281,10 @@ fn start_owners(
     // Partitions that are created from now on have nothing to recover.
     let sources = PartitionSources { clean: true, ..sources };
     let router_parts = RouterParts {
-        coordinator: Inbox::new(clock.clone(), StallWatch::new(leadership.as_ref().map(|it| Arc::clone(&it.writer)))),
+        coordinator: CoordinatorInbox::new(
+            clock.clone(),
+            StallWatch::new(leadership.as_ref().map(|it| Arc::clone(&it.writer))),
+        ),
         catalog: watch::Sender::new(Arc::clone(state.stored_catalog())),
         access: Arc::clone(state.access()),
         metrics: Arc::clone(events.metrics()),
@@ -293,16 +299,16 @@ fn start_owners(
     threads.spawn_space_monitor(space, &clock)?;
     let cluster_id = boot.cluster_id;
     let incarnation = boot.starts.current();
-    let identity = Identity { cluster_id, node_id: config.cluster.node_id, incarnation };
+    let identity = BrokerIdentity { cluster_id, node_id: config.cluster.node_id, incarnation };
     let broker = Broker::new(router, leadership, clock, identity, defaults, config);
     Ok((threads, broker.with_faults(faults).with_connected(connected)))
 }
 
-fn faults(config: &Config, metrics: &Arc<Metrics>) -> Option<Arc<Faults>> {
-    config.faults.enabled.then(|| Arc::new(Faults::new(Arc::clone(metrics))))
+fn faults(config: &Config, metrics: &Arc<Metrics>) -> Option<Arc<InjectedFaults>> {
+    config.faults.enabled.then(|| Arc::new(InjectedFaults::new(Arc::clone(metrics))))
 }
 
 /// Returns the span for a stage of startup, if tracing is enabled.
-pub(super) fn stage(traces: Option<&Arc<Traces>>, name: &'static str) -> Span {
+pub(super) fn stage(traces: Option<&Arc<BrokerTracer>>, name: &'static str) -> Span {
     traces.map_or_else(Span::none, |_| telemetry::stage(name))
 }

@@ -1,11 +1,11 @@
 //! How a follower becomes the leader. [`take_over`] runs these steps in order:
 //!
 //! 1. **Join.** Empty the cache, check that the database is not behind the bucket, and load the newest checkpoint
-//!    (`Follower::join`).
+//!    (`JournalFollower::join`).
 //! 2. **Follow.** Apply the journal from there. Meanwhile the ports serve Fetch and pass all else to the leader
 //!    (`member_ports.rs`).
 //! 3. **Claim.** After a lease of silence or a resignation, append a claim directly after the last frame that was read.
-//!    `Candidate::step` decides when, and `Follower::claim` appends. The journal takes only one successor of a frame, which
+//!    `LeaderCandidate::step` decides when, and `JournalFollower::claim` appends. The journal takes only one successor of a frame, which
 //!    fences the old leader and every rival. A loser goes on following. The check of step 1 is repeated first, or later
 //!    if the bucket is slow.
 //! 4. **Keep the lead.** Start the heartbeat at once, so that a long recovery does not look like silence.
@@ -23,18 +23,18 @@ use super::recovery::{Inputs, Recovered, recover};
 use super::settings::space_limits;
 use super::threads::on_thread;
 use super::threads::thread;
-use super::{StartError, Wrap, service_watch};
-use oncelog_cluster::{ClusterDisk, ClusterRows, Writer};
-use oncelog_cluster::{Evidence, Follower, Limits, ReplicatedState};
+use super::{StartError, TestWrap, service_watch};
+use oncelog_cluster::{ClusterDisk, ClusterRows, LeaderWriter};
+use oncelog_cluster::{ClusterLimits, JournalEvidence, JournalFollower, ReplicatedState};
 use oncelog_config::Config;
-use oncelog_runtime::cluster::{Candidacy, Candidate, Opened, Opening, read_evidence, transfers};
+use oncelog_runtime::cluster::{CandidacyStep, LeaderCandidate, LogOpening, OpenedLog, read_evidence, transfers};
 use oncelog_runtime::owners::partition::{UnverifiedTotal, recovery_point_bytes_within};
 use oncelog_runtime::recovery::startup::{DataDir, RowStore};
 use oncelog_runtime::scheduler::router::OnBroken;
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
-use oncelog_store::meta::{Boot, CacheTrust, DirContents};
-use oncelog_store::space::Space;
+use oncelog_store::meta::{BootFacts, CacheTrust, DirContents};
+use oncelog_store::space::DiskSpace;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Sender, channel};
@@ -50,7 +50,7 @@ pub(super) async fn take_over(
     member: Member,
     inputs: Inputs,
     back_ends: Option<BackEnds>,
-    wrap_disk: Wrap<Arc<dyn Disk>>,
+    wrap_disk: TestWrap<Arc<dyn Disk>>,
     on_broken: &OnBroken,
 ) -> Result<Option<(Recovered, Leader)>, StartError> {
     let back_ends = back_ends.map_or_else(|| watched_back_ends(&member), Ok)?;
@@ -78,7 +78,7 @@ fn run_steps(
     member: &Member,
     inputs: Inputs,
     back_ends: BackEnds,
-    wrap_disk: Wrap<Arc<dyn Disk>>,
+    wrap_disk: TestWrap<Arc<dyn Disk>>,
 ) -> Result<(Recovered, Leader), NoLead> {
     // 1. Join.
     let follower = member.join(back_ends)?;
@@ -108,8 +108,8 @@ fn run_steps(
     }
 }
 
-fn log_joined(follower: &Follower, config: &Config) {
-    let Limits { cache_bytes, journal_bytes, .. } = follower.replicated_state().limits();
+fn log_joined(follower: &JournalFollower, config: &Config) {
+    let ClusterLimits { cache_bytes, journal_bytes, .. } = follower.replicated_state().limits();
     let cluster_id = follower.replicated_state().cluster_id();
     let node_id = config.cluster.node_id;
     let position = follower.position().number;
@@ -122,8 +122,8 @@ fn log_joined(follower: &Follower, config: &Config) {
 }
 
 /// Starts threads that open logs for a follower's consumers, until the returned sender is dropped.
-fn start_openers(threads: usize, to_finish: &Sender<Opened>) -> Result<Sender<Opening>, StartError> {
-    let (to_open, openings) = channel::<Opening>();
+fn start_openers(threads: usize, to_finish: &Sender<OpenedLog>) -> Result<Sender<LogOpening>, StartError> {
+    let (to_open, openings) = channel::<LogOpening>();
     let openings = Arc::new(Mutex::new(openings));
     for _ in 0..threads {
         let openings = Arc::clone(&openings);
@@ -135,7 +135,7 @@ fn start_openers(threads: usize, to_finish: &Sender<Opened>) -> Result<Sender<Op
 }
 
 /// A thread that is too late ends with its requests, whose time is bounded.
-fn read_evidence_in_time(replicated_state: &Arc<ReplicatedState>) -> Option<Evidence> {
+fn read_evidence_in_time(replicated_state: &Arc<ReplicatedState>) -> Option<JournalEvidence> {
     let (answer, answered) = channel();
     let replicated_state = Arc::clone(replicated_state);
     match thread("evidence", move || drop(answer.send(read_evidence(&replicated_state)))) {
@@ -148,18 +148,18 @@ fn read_evidence_in_time(replicated_state: &Arc<ReplicatedState>) -> Option<Evid
 }
 
 /// Returns when this broker's claim is confirmed.
-fn follow_until_claimed(member: &Member, follower: Follower) -> Result<Arc<Writer>, NoLead> {
+fn follow_until_claimed(member: &Member, follower: JournalFollower) -> Result<Arc<LeaderWriter>, NoLead> {
     let Member { config, metrics, membership, is_leaving, .. } = member;
     let timing = membership.timing();
-    let mut candidate = Candidate::new(follower, Arc::clone(membership), Arc::clone(config), Arc::clone(metrics));
+    let mut candidate = LeaderCandidate::new(follower, Arc::clone(membership), Arc::clone(config), Arc::clone(metrics));
     candidate.read_evidence_with(Box::new(read_evidence_in_time));
     let (to_finish, opened) = channel();
     let to_open = start_openers(1, &to_finish)?;
     let to_open_cold = start_openers(transfers(config).download_threads / 2, &to_finish)?;
     while !is_leaving.load(Ordering::Relaxed) {
         let pause_ms = match candidate.step(timing.now())? {
-            Candidacy::Leads(writer) => return Ok(writer),
-            Candidacy::Follows(next, pause_ms) => {
+            CandidacyStep::Leads(writer) => return Ok(writer),
+            CandidacyStep::Follows(next, pause_ms) => {
                 candidate = next;
                 pause_ms
             }
@@ -180,12 +180,16 @@ fn follow_until_claimed(member: &Member, follower: Follower) -> Result<Arc<Write
 }
 
 /// Reads the rows as the journal has left them, and begins this leader's incarnation.
-fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn Disk>>) -> Result<DataDir, StartError> {
+fn open_cluster(
+    config: &Config,
+    writer: &Arc<LeaderWriter>,
+    wrap_disk: TestWrap<Arc<dyn Disk>>,
+) -> Result<DataDir, StartError> {
     let disk = wrap_disk(Arc::new(ClusterDisk::new(Arc::clone(writer))));
-    let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
+    let space = Arc::new(DiskSpace::new(Arc::clone(&disk), space_limits(config)));
     let (store, rows, starts) = ClusterRows::open(writer)?;
     let cluster_id = writer.replicated_state().cluster_id().to_owned();
-    let boot = Boot { starts, clean: false, found: DirContents::Data, cluster_id, cache: CacheTrust::Verified };
+    let boot = BootFacts { starts, clean: false, found: DirContents::Data, cluster_id, cache: CacheTrust::Verified };
     let cache_bytes = writer.replicated_state().limits().cache_bytes;
     let recovery_point_bytes = recovery_point_bytes_within(cache_bytes);
     let unverified = UnverifiedTotal::within(cache_bytes);

@@ -14,23 +14,23 @@ use tokio::runtime::{Builder, Handle};
 use oncelog_clock::Clock;
 use oncelog_cluster::ReplicatedState;
 use oncelog_config::{Config, Offload};
-use oncelog_runtime::background::compaction::cleaner::Cleaner;
+use oncelog_runtime::background::compaction::cleaner::LogCleaner;
 use oncelog_runtime::background::damage_watcher::DamageWatcher;
 use oncelog_runtime::background::disk_space::SpaceMonitor;
 use oncelog_runtime::background::reclaiming;
 use oncelog_runtime::background::retention::{self};
-use oncelog_runtime::background::scrubber::Scrubber;
+use oncelog_runtime::background::scrubber::LogScrubber;
 use oncelog_runtime::cluster::transfers;
 use oncelog_runtime::messages::CoordinatorMessage;
 use oncelog_runtime::owners::coordinator::Coordinator;
-use oncelog_runtime::scheduler::partitions::Pool;
+use oncelog_runtime::scheduler::partitions::ThreadPool;
 use oncelog_runtime::scheduler::rounds;
 use oncelog_runtime::scheduler::router::Router;
-use oncelog_runtime::waiting::sleeper::Sleeper;
 use oncelog_runtime::waiting::sleeper::SweepMessage;
+use oncelog_runtime::waiting::sleeper::SweepSleeper;
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
-use oncelog_store::space::Space;
+use oncelog_store::space::DiskSpace;
 
 use super::{StartError, Threads, open_files};
 
@@ -77,13 +77,13 @@ impl Threads {
             thread(name, move || router.partitions.run_pool(pool, &router, threads)).map(|thread| (pool, thread))
         };
         // They end in this order, because each may leave a turn to the last one.
-        let mut pools = vec![run_pool("files", Pool::Files, FILE_THREADS)?];
+        let mut pools = vec![run_pool("files", ThreadPool::Files, FILE_THREADS)?];
         if config.cluster.is_enabled {
-            pools.push(run_pool("cold-logs", Pool::Cold, transfers(config).download_threads)?);
+            pools.push(run_pool("cold-logs", ThreadPool::Cold, transfers(config).download_threads)?);
         } else {
-            pools.push(run_pool("rolls", Pool::Rolls, ROLL_THREADS)?);
+            pools.push(run_pool("rolls", ThreadPool::Rolls, ROLL_THREADS)?);
         }
-        pools.push(run_pool("partitions", Pool::Turns, threads)?);
+        pools.push(run_pool("partitions", ThreadPool::Turns, threads)?);
         let (sweeps, messages) = channel();
         let sweeper = {
             let clock = clock.clone();
@@ -114,7 +114,7 @@ impl Threads {
         config: &Config,
         clock: &Clock,
         disk: Arc<dyn Disk>,
-        space: Arc<Space>,
+        space: Arc<DiskSpace>,
         replicated_state: Option<Arc<ReplicatedState>>,
     ) -> Result<(), StartError> {
         let sleeper = || {
@@ -122,11 +122,11 @@ impl Threads {
             let woken = sender.clone();
             // The send fails only after the thread has ended.
             clock.subscribe(Box::new(move || drop(woken.send(SweepMessage::Wake))));
-            (sender, Sleeper::new(clock.clone(), messages))
+            (sender, SweepSleeper::new(clock.clone(), messages))
         };
         let (sender, waits) = sleeper();
         let began_mono_ms = clock.now().mono_ms;
-        let cleaner = Cleaner::new(config, Arc::clone(&self.router), waits);
+        let cleaner = LogCleaner::new(config, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?));
         let local =
             Arc::clone(replicated_state.as_ref().map_or(&disk, |replicated_state| replicated_state.cache_disk()));
@@ -140,7 +140,8 @@ impl Threads {
                 .push((sender, thread("reclaimer", move || reclaiming::run(&*disk, &space, &router, &waits))?));
         }
         let (sender, waits) = sleeper();
-        let scrubber = Scrubber::new(config.storage.clone(), disk, replicated_state, Arc::clone(&self.router), waits);
+        let scrubber =
+            LogScrubber::new(config.storage.clone(), disk, replicated_state, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("scrubber", move || scrubber.run())?));
         let (sender, waits) = sleeper();
         let watcher = DamageWatcher::new(Arc::clone(&self.router), waits, sender.clone());
@@ -149,7 +150,7 @@ impl Threads {
     }
 
     /// Measures the disk once before clients are served, then periodically on a new thread.
-    pub(super) fn spawn_space_monitor(&mut self, space: Arc<Space>, clock: &Clock) -> Result<(), StartError> {
+    pub(super) fn spawn_space_monitor(&mut self, space: Arc<DiskSpace>, clock: &Clock) -> Result<(), StartError> {
         let mut watch = SpaceMonitor::new(space, self.sweeps.clone());
         let router = Arc::clone(&self.router);
         let clock = clock.clone();

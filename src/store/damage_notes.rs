@@ -7,7 +7,7 @@ use std::fmt::Write;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use crate::error::Damage;
+use crate::error::DataDamage;
 use oncelog_engine::{Offset, PartitionId, SortedMap};
 
 use crate::StoreError;
@@ -58,7 +58,7 @@ impl ReadAt {
 pub struct DamageNote {
     pub read: ReadAt,
     /// Its cause is not stored, because a stored read is repeated whatever the cause.
-    pub damage: Damage,
+    pub damage: DataDamage,
 }
 
 pub type DamageNotes = SortedMap<PartitionId, Vec<DamageNote>>;
@@ -158,7 +158,7 @@ fn from_line(line: &str) -> Option<(PartitionId, DamageNote)> {
     };
     let why = if why.is_empty() { format!("damage was found in the partition with id {part}") } else { why.to_owned() };
     let read = ReadAt { from: from.parse().ok()?, kind };
-    Some((PartitionId(part.parse().ok()?), DamageNote { read, damage: Damage::of_content(why) }))
+    Some((PartitionId(part.parse().ok()?), DamageNote { read, damage: DataDamage::of_content(why) }))
 }
 
 #[cfg(test)]
@@ -167,7 +167,7 @@ mod tests {
     use crate::mem_disk::MemDisk;
 
     fn note(kind: ReadKind, why: &str) -> DamageNote {
-        DamageNote { read: ReadAt { from: 7, kind }, damage: Damage::of_content(why.to_owned()) }
+        DamageNote { read: ReadAt { from: 7, kind }, damage: DataDamage::of_content(why.to_owned()) }
     }
 
     #[test]
@@ -197,7 +197,7 @@ mod tests {
     fn the_longest_file_can_be_read() {
         let disk = MemDisk::default();
         let read_at = ReadAt { from: Offset::MAX, kind: ReadKind::Time { wanted_ms: i64::MAX } };
-        let long = DamageNote { read: read_at, damage: Damage::of_content("é\n".repeat(300)) };
+        let long = DamageNote { read: read_at, damage: DataDamage::of_content("é\n".repeat(300)) };
         let notes = (0..21_000).map(|at| (PartitionId(i64::from(i32::MAX) + at), vec![long.clone()])).collect();
         write(&disk, &notes).unwrap();
         assert_eq!(read(&disk).unwrap().len(), MAX_NOTES);

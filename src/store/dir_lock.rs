@@ -112,7 +112,7 @@ fn lock_error(error: Errno) -> io::Error {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LockHolder {
     /// A process of this machine or container.
-    Here(Process),
+    Here(HolderProcess),
     /// A process in another container, as recorded in `.lock`. Its id is valid only there.
     Elsewhere {
         pid: u32,
@@ -159,7 +159,7 @@ pub fn holder(root: &Path) -> LockHolder {
     }
     match fcntl_getlk(&file, &Flock::from(FlockType::ReadLock)) {
         Ok(Some(Flock { pid: Some(pid), .. })) => {
-            LockHolder::Here(Process::of(pid.as_raw_nonzero().get().unsigned_abs()))
+            LockHolder::Here(HolderProcess::of(pid.as_raw_nonzero().get().unsigned_abs()))
         }
         // The kernel reports no id for a process in a PID namespace that is not visible from here.
         Ok(Some(Flock { pid: None, .. })) => read_holder(&file).unwrap_or(LockHolder::Unknown),
@@ -177,13 +177,13 @@ fn read_holder(file: &File) -> Option<LockHolder> {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Process {
+pub struct HolderProcess {
     pid: u32,
     /// The truncated command line, or an empty string if it is not readable.
     command: String,
 }
 
-impl Process {
+impl HolderProcess {
     pub fn of(pid: u32) -> Self {
         let line = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         let line = line.trim_end_matches('\0');
@@ -199,7 +199,7 @@ impl Process {
     }
 }
 
-impl fmt::Display for Process {
+impl fmt::Display for HolderProcess {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "process {}", self.pid)?;
         if self.command.is_empty() { Ok(()) } else { write!(f, " ({})", self.command) }

@@ -13,8 +13,8 @@ use parking_lot::Mutex;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 
-use super::reclaim::Reclaimer;
-use super::{Sizes, StoreError};
+use super::reclaim::SpaceReclaimer;
+use super::{StoreError, StoreSizes};
 
 /// What a large append still needs in order to be durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,14 +29,14 @@ pub enum FlushRoute {
 
 /// What a flush covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Appends {
+pub enum FlushedAppends {
     /// Batches outside transactions, and nothing else.
     Plain,
     Other,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Users {
+pub enum FileUsers {
     None,
     /// It has no name, but other handles.
     Readers,
@@ -90,8 +90,8 @@ pub trait File: Send + Sync {
     fn size(&self) -> io::Result<u64>;
 
     /// Tells who else has this segment.
-    fn users(&self) -> io::Result<Users> {
-        Ok(Users::Links)
+    fn users(&self) -> io::Result<FileUsers> {
+        Ok(FileUsers::Links)
     }
 
     /// Shortens the file, or extends it with zeros.
@@ -108,7 +108,7 @@ pub trait File: Send + Sync {
     }
 
     /// Says how the bytes below `end` should become durable. It never waits.
-    fn flush_route(&self, _end: u64, _appends: Appends) -> FlushRoute {
+    fn flush_route(&self, _end: u64, _appends: FlushedAppends) -> FlushRoute {
         FlushRoute::Sync
     }
 
@@ -129,7 +129,7 @@ pub(super) fn write_and_sync(file: &(impl File + ?Sized), bytes: &[u8], pos: u64
 
 /// Who must not open a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outsiders {
+pub enum ExcludedOutsiders {
     /// Users who are neither its owner nor in its group.
     Others,
     /// Its group too, unless that may write, as on a volume that is shared through a group.
@@ -165,8 +165,8 @@ pub trait Disk: Send + Sync {
     /// Has a replicated disk start those downloads side by side. It may wait until it knows where the bytes are.
     fn prefetch(&self, _path: &Path, _range: Range<u64>) {}
 
-    fn sizes(&self) -> Sizes {
-        Sizes::REAL
+    fn sizes(&self) -> StoreSizes {
+        StoreSizes::REAL
     }
 
     fn size(&self, path: &Path) -> io::Result<u64>;
@@ -180,7 +180,7 @@ pub trait Disk: Send + Sync {
     }
 
     /// Takes all permissions on a file from `outsiders`.
-    fn make_private(&self, _path: &Path, _outsiders: Outsiders) -> io::Result<()> {
+    fn make_private(&self, _path: &Path, _outsiders: ExcludedOutsiders) -> io::Result<()> {
         Ok(())
     }
 
@@ -193,7 +193,7 @@ pub trait Disk: Send + Sync {
     fn remove(&self, path: &Path) -> io::Result<()>;
 
     /// Without one, the space of a removed segment is freed at once.
-    fn reclaimer(&self) -> Option<&Reclaimer> {
+    fn reclaimer(&self) -> Option<&SpaceReclaimer> {
         None
     }
 
@@ -251,13 +251,13 @@ pub trait Disk: Send + Sync {
 
 /// How a number of files are made durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Flush {
+pub enum FlushMethod {
     Each,
     /// With one [`Disk::sync_all`] after the last change.
     Together,
 }
 
-impl Flush {
+impl FlushMethod {
     pub fn of(disk: &dyn Disk, files: usize) -> Self {
         if files >= disk.sizes().sync_all_files && disk.trusts_sync_all() { Self::Together } else { Self::Each }
     }

@@ -16,7 +16,7 @@ pub enum StoreError {
     Busy(String),
     /// A read failed or found corrupt data, and nothing changed.
     #[error("damaged: {0}")]
-    Damaged(Damage),
+    Damaged(DataDamage),
     /// A flush or a write failed, so the state on disk is unknown. The process must restart.
     #[error("storage failed: {0}")]
     Broken(String),
@@ -30,7 +30,7 @@ pub enum StoreError {
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{why}")]
-pub struct Damage {
+pub struct DataDamage {
     /// Names the file and the position.
     pub why: String,
     pub cause: DamageCause,
@@ -44,7 +44,7 @@ pub enum DamageCause {
     FailedRead,
 }
 
-impl Damage {
+impl DataDamage {
     pub fn of_content(why: String) -> Self {
         Self { why, cause: DamageCause::Content }
     }
@@ -57,7 +57,7 @@ impl Damage {
 impl StoreError {
     /// Reports wrong bytes or a missing file.
     pub fn damaged(why: String) -> Self {
-        Self::Damaged(Damage::of_content(why))
+        Self::Damaged(DataDamage::of_content(why))
     }
 
     /// The cause, without the words that name its kind.
@@ -65,7 +65,7 @@ impl StoreError {
         match self {
             Self::Full(why)
             | Self::Busy(why)
-            | Self::Damaged(Damage { why, .. })
+            | Self::Damaged(DataDamage { why, .. })
             | Self::Broken(why)
             | Self::Deposed(why)
             | Self::NewerFormat(why) => why,
@@ -106,7 +106,7 @@ impl StoreError {
         if error.kind() == io::ErrorKind::NotFound {
             return Self::damaged(format!("{what}: {error}"));
         }
-        Self::Damaged(Damage { why: format!("{what}: the read failed: {error}"), cause: DamageCause::FailedRead })
+        Self::Damaged(DataDamage { why: format!("{what}: the read failed: {error}"), cause: DamageCause::FailedRead })
     }
 }
 

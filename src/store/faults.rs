@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::Mutex;
 use rustix::io::Errno;
 
-use crate::Sizes;
-use crate::disk::{Disk, File, Outsiders};
+use crate::StoreSizes;
+use crate::disk::{Disk, ExcludedOutsiders, File};
 
 /// A kind of disk operation that can be made to fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl Operation {
 }
 
 /// An attempted call and the path that it applies to.
-pub type Change = (Operation, PathBuf);
+pub type DiskCall = (Operation, PathBuf);
 
 /// The way in which an operation fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,7 +77,7 @@ impl DiskFault {
 
 /// A fault and the operations that trigger it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rule {
+pub struct DiskFaultRule {
     pub operation: Operation,
     /// The rule matches paths that contain this text. An empty text matches all paths.
     pub path: String,
@@ -88,7 +88,7 @@ pub struct Rule {
     pub fault: DiskFault,
 }
 
-impl Rule {
+impl DiskFaultRule {
     /// Fails every matching operation until the rules are cleared.
     pub fn always(operation: Operation, path: &str, fault: DiskFault) -> Self {
         Self { operation, path: path.to_owned(), after: 0, times: None, fault }
@@ -103,9 +103,9 @@ impl Rule {
 /// The active rules, shared between clones.
 #[derive(Debug, Clone, Default)]
 pub struct DiskFaults {
-    rules: Arc<Mutex<Vec<Rule>>>,
+    rules: Arc<Mutex<Vec<DiskFaultRule>>>,
     /// The attempted calls, or `None` while recording is off.
-    recorded: Arc<Mutex<Option<Vec<Change>>>>,
+    recorded: Arc<Mutex<Option<Vec<DiskCall>>>>,
     all_cached: Arc<AtomicBool>,
     is_suspended: Arc<AtomicBool>,
     struck: Arc<AtomicU64>,
@@ -115,7 +115,7 @@ pub struct DiskFaults {
 }
 
 impl DiskFaults {
-    pub fn add(&self, rule: Rule) {
+    pub fn add(&self, rule: DiskFaultRule) {
         self.rules.lock().push(rule);
     }
 
@@ -137,12 +137,12 @@ impl DiskFaults {
     }
 
     /// Returns the attempted changes in order, including those that failed.
-    pub fn recorded(&self) -> Vec<Change> {
+    pub fn recorded(&self) -> Vec<DiskCall> {
         self.calls().into_iter().filter(|(operation, _)| operation.is_change()).collect()
     }
 
     /// Like [`recorded`](Self::recorded), with the calls that change nothing.
-    pub fn calls(&self) -> Vec<Change> {
+    pub fn calls(&self) -> Vec<DiskCall> {
         self.recorded.lock().clone().unwrap_or_default()
     }
 
@@ -236,11 +236,11 @@ impl FaultyDisk {
 }
 
 impl Disk for FaultyDisk {
-    fn reclaimer(&self) -> Option<&super::reclaim::Reclaimer> {
+    fn reclaimer(&self) -> Option<&super::reclaim::SpaceReclaimer> {
         self.inner.reclaimer()
     }
 
-    fn sizes(&self) -> Sizes {
+    fn sizes(&self) -> StoreSizes {
         self.inner.sizes()
     }
 
@@ -289,7 +289,7 @@ impl Disk for FaultyDisk {
         self.inner.created_ns(path)
     }
 
-    fn make_private(&self, path: &Path, outsiders: Outsiders) -> io::Result<()> {
+    fn make_private(&self, path: &Path, outsiders: ExcludedOutsiders) -> io::Result<()> {
         self.inner.make_private(path, outsiders)
     }
 
@@ -361,11 +361,11 @@ struct FaultyFile {
 }
 
 impl File for FaultyFile {
-    fn users(&self) -> io::Result<super::disk::Users> {
+    fn users(&self) -> io::Result<super::disk::FileUsers> {
         self.inner.users()
     }
 
-    fn flush_route(&self, end: u64, appends: super::disk::Appends) -> super::disk::FlushRoute {
+    fn flush_route(&self, end: u64, appends: super::disk::FlushedAppends) -> super::disk::FlushRoute {
         self.inner.flush_route(end, appends)
     }
 

@@ -30,4 +30,4 @@ pub mod this_boot;
 pub mod unfinished;
 
 pub use error::StoreError;
-pub use sizes::Sizes;
+pub use sizes::StoreSizes;

@@ -2,7 +2,7 @@
 //!
 //! # Fault model
 //!
-//! Every file has a live image, which reads see, and a durable image. [`Power::off_after`] cuts the power at any
+//! Every file has a live image, which reads see, and a durable image. [`PowerSwitch::off_after`] cuts the power at any
 //! change, and [`MemDisk::crash`] then treats each file independently:
 //!
 //! * Each sector of [`SECTOR_BYTES`] that was written since the last flush is kept or lost, so writes can be torn and
@@ -36,13 +36,13 @@ use parking_lot::Mutex;
 
 use oncelog_engine::SortedMap;
 
-use crate::Sizes;
-use crate::disk::{Disk, File, SyncAll, Users};
+use crate::StoreSizes;
+use crate::disk::{Disk, File, FileUsers, SyncAll};
 use crate::faults::{DiskFaults, Operation};
-use crate::reclaim::Reclaimer;
+use crate::reclaim::SpaceReclaimer;
 use file::FileNode;
 use power::Choice;
-pub use power::Power;
+pub use power::PowerSwitch;
 use tree::{Node, Tree};
 
 /// The unit of an atomic write.
@@ -66,25 +66,25 @@ pub enum PowerCut {
 pub struct MemDisk {
     tree: Arc<Mutex<Tree>>,
     faults: DiskFaults,
-    power: Power,
+    power: PowerSwitch,
     capacity: Capacity,
     sync_all: Arc<SyncAll>,
     /// The number of power cuts so far, which serves as the boot id.
     boots: u64,
-    sizes: Option<Arc<Sizes>>,
+    sizes: Option<Arc<StoreSizes>>,
     is_like_smb: bool,
     open: Arc<OpenFiles>,
 }
 
 #[derive(Default)]
 struct OpenFiles {
-    reclaimer: Reclaimer,
+    reclaimer: SpaceReclaimer,
     /// Each handle has a clone of its file's entry.
     handles: Mutex<SortedMap<usize, Arc<()>>>,
 }
 
 impl MemDisk {
-    pub fn with_sizes(sizes: Sizes) -> Self {
+    pub fn with_sizes(sizes: StoreSizes) -> Self {
         Self { sizes: Some(Arc::new(sizes)), ..Self::default() }
     }
 
@@ -101,7 +101,7 @@ impl MemDisk {
     }
 
     /// The power supply, which counts changes and can be set to fail.
-    pub fn power(&self) -> &Power {
+    pub fn power(&self) -> &PowerSwitch {
         &self.power
     }
 
@@ -184,8 +184,8 @@ impl MemDisk {
 }
 
 impl Disk for MemDisk {
-    fn sizes(&self) -> Sizes {
-        self.sizes.as_deref().copied().unwrap_or(Sizes { threads: 1, ..Sizes::REAL })
+    fn sizes(&self) -> StoreSizes {
+        self.sizes.as_deref().copied().unwrap_or(StoreSizes { threads: 1, ..StoreSizes::REAL })
     }
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
@@ -237,7 +237,7 @@ impl Disk for MemDisk {
         tree.unlink(path)
     }
 
-    fn reclaimer(&self) -> Option<&Reclaimer> {
+    fn reclaimer(&self) -> Option<&SpaceReclaimer> {
         Some(&self.open.reclaimer)
     }
 
@@ -347,7 +347,7 @@ struct MemFile {
     node: usize,
     path: PathBuf,
     faults: DiskFaults,
-    power: Power,
+    power: PowerSwitch,
     capacity: Capacity,
     handles: Arc<()>,
 }
@@ -411,11 +411,11 @@ impl File for MemFile {
     }
 
     /// This disk has no hard links.
-    fn users(&self) -> io::Result<Users> {
+    fn users(&self) -> io::Result<FileUsers> {
         Ok(match Arc::strong_count(&self.handles) {
-            _ if self.tree.lock().file_at(&self.path).is_ok_and(|node| node == self.node) => Users::Links,
-            2 => Users::None,
-            _ => Users::Readers,
+            _ if self.tree.lock().file_at(&self.path).is_ok_and(|node| node == self.node) => FileUsers::Links,
+            2 => FileUsers::None,
+            _ => FileUsers::Readers,
         })
     }
 

@@ -11,9 +11,9 @@ use rustix::fs::{Advice, AtFlags, Dir, FlockOperation, Mode, OFlags, Stat, Statx
 use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
 use rustix::process::{Resource, getrlimit};
 
-use crate::Sizes;
-use crate::disk::{Disk, File, Outsiders, SyncAll, Users, write_and_sync};
-use crate::reclaim::{Reclaimer, is_reclaimed};
+use crate::StoreSizes;
+use crate::disk::{Disk, ExcludedOutsiders, File, FileUsers, SyncAll, write_and_sync};
+use crate::reclaim::{SpaceReclaimer, is_reclaimed};
 
 /// The limit on slices per system call (`IOV_MAX`).
 const MAX_SLICES: usize = 1024;
@@ -29,7 +29,7 @@ pub struct OsDisk {
     file_system: Option<i128>,
     sync_all: SyncAll,
     open_logs: usize,
-    reclaimer: Reclaimer,
+    reclaimer: SpaceReclaimer,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,7 +64,7 @@ impl OsDisk {
             sync_all: SyncAll::default(),
             // The other half is for connections and all other files.
             open_logs: open_files_limit() / 2,
-            reclaimer: Reclaimer::default(),
+            reclaimer: SpaceReclaimer::default(),
         })
     }
 
@@ -159,8 +159,8 @@ impl Disk for OsDisk {
         self.open_with(path, OFlags::RDWR | OFlags::CREATE | OFlags::TRUNC)
     }
 
-    fn sizes(&self) -> Sizes {
-        Sizes { open_logs: self.open_logs, ..Sizes::for_pages_of(rustix::param::page_size() as u64) }
+    fn sizes(&self) -> StoreSizes {
+        StoreSizes { open_logs: self.open_logs, ..StoreSizes::for_pages_of(rustix::param::page_size() as u64) }
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
@@ -180,11 +180,11 @@ impl Disk for OsDisk {
         Ok(is_known.then(|| born.tv_sec.saturating_mul(1_000_000_000).saturating_add(i64::from(born.tv_nsec))))
     }
 
-    fn make_private(&self, path: &Path, outsiders: Outsiders) -> io::Result<()> {
+    fn make_private(&self, path: &Path, outsiders: ExcludedOutsiders) -> io::Result<()> {
         let mode = Mode::from_raw_mode(self.stat(path)?.st_mode);
         let closed = match outsiders {
-            Outsiders::OthersAndGroup if !mode.contains(Mode::WGRP) => Mode::RWXG | Mode::RWXO,
-            Outsiders::OthersAndGroup | Outsiders::Others => Mode::RWXO,
+            ExcludedOutsiders::OthersAndGroup if !mode.contains(Mode::WGRP) => Mode::RWXG | Mode::RWXO,
+            ExcludedOutsiders::OthersAndGroup | ExcludedOutsiders::Others => Mode::RWXO,
         };
         if mode.intersects(closed) {
             rustix::fs::chmodat(&self.root_fd, within(path), mode - closed, AtFlags::empty())?;
@@ -208,7 +208,7 @@ impl Disk for OsDisk {
         Ok(rustix::fs::unlinkat(&self.root_fd, path, AtFlags::empty())?)
     }
 
-    fn reclaimer(&self) -> Option<&Reclaimer> {
+    fn reclaimer(&self) -> Option<&SpaceReclaimer> {
         self.is_local().then_some(&self.reclaimer)
     }
 
@@ -463,13 +463,13 @@ impl File for OsFile {
         bytes(rustix::fs::fstat(&self.fd)?.st_size)
     }
 
-    fn users(&self) -> io::Result<Users> {
+    fn users(&self) -> io::Result<FileUsers> {
         if rustix::fs::fstat(&self.fd)?.st_nlink > 0 {
-            return Ok(Users::Links);
+            return Ok(FileUsers::Links);
         }
         match rustix::fs::flock(&self.fd, FlockOperation::NonBlockingLockExclusive) {
-            Err(Errno::WOULDBLOCK) => Ok(Users::Readers),
-            locked => Ok(locked.map(|()| Users::None)?),
+            Err(Errno::WOULDBLOCK) => Ok(FileUsers::Readers),
+            locked => Ok(locked.map(|()| FileUsers::None)?),
         }
     }
 

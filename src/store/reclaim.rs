@@ -11,9 +11,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::disk::{Disk, File, Users};
+use crate::disk::{Disk, File, FileUsers};
 use crate::names::CHUNKS;
-use crate::{Sizes, StoreError};
+use crate::{StoreError, StoreSizes};
 
 /// Each waiting file takes a descriptor, so their number grows with the limit of open files. Further ones are freed at once.
 const LEAST_FILES: usize = 64;
@@ -29,7 +29,7 @@ const GIVE_UP_MS: i64 = 60_000;
 
 /// The removed segments of one disk. It holds none until a thread has promised to call [`step`](Self::step).
 #[derive(Default)]
-pub struct Reclaimer(Mutex<State>);
+pub struct SpaceReclaimer(Mutex<State>);
 
 #[derive(Default)]
 struct State {
@@ -69,13 +69,13 @@ pub(crate) fn is_reclaimed(path: &Path) -> bool {
 }
 
 /// A handle that is to outlive a large file's name.
-pub struct Held<'a>(Option<(&'a Reclaimer, Removed)>);
+pub struct HeldFile<'a>(Option<(&'a SpaceReclaimer, Removed)>);
 
-impl<'a> Held<'a> {
+impl<'a> HeldFile<'a> {
     /// Call this before the file is removed or replaced. After any error here, the file is only freed at once.
     pub fn open(disk: &'a dyn Disk, path: &Path) -> Self {
-        let Sizes { open_logs, reclaim_step_bytes, .. } = disk.sizes();
-        let has_room = |reclaimer: &&Reclaimer| {
+        let StoreSizes { open_logs, reclaim_step_bytes, .. } = disk.sizes();
+        let has_room = |reclaimer: &&SpaceReclaimer| {
             let state = reclaimer.0.lock();
             state.wake.is_some() && state.files.len() < (open_logs / 8).clamp(LEAST_FILES, MOST_FILES)
         };
@@ -107,7 +107,7 @@ fn is_short_of_space(disk: &dyn Disk) -> bool {
     disk.free_bytes().map_or(true, |free| free < SHORT_BYTES)
 }
 
-impl Reclaimer {
+impl SpaceReclaimer {
     /// `wake` is called for a file that finds no other waiting.
     pub fn start(&self, wake: Box<dyn Fn() + Send>) {
         self.0.lock().wake = Some(wake);
@@ -175,9 +175,9 @@ fn flush_removal(disk: &dyn Disk, dir: &Path) -> Result<(), StoreError> {
 /// Returns the bytes that are left to free, or `None` if the file is still read.
 fn shorten(file: &dyn File, step_bytes: u64) -> io::Result<Option<u64>> {
     match file.users()? {
-        Users::None => {}
-        Users::Readers => return Ok(None),
-        Users::Links => return Ok(Some(0)),
+        FileUsers::None => {}
+        FileUsers::Readers => return Ok(None),
+        FileUsers::Links => return Ok(Some(0)),
     }
     // `sendfile` leaves pages in sockets, and a cut within a page or a large folio would fill its rest with zeros.
     let last = file.size()?.saturating_sub(1);

@@ -18,7 +18,7 @@ use super::names::{LOSS_NOTES, RESTORED, is_loss_note};
 
 /// Whether restored or moved data has all that clients were told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Completeness {
+pub enum RestoreCompleteness {
     /// Nothing was acknowledged after this state, so clients may go on as after a restart.
     Final,
     MayLackWrites,

@@ -1,9 +1,9 @@
 //! The sizes at which the store changes its course.
 
-/// A [`Disk`](crate::disk::Disk) says which sizes suit it. A real one has [`Sizes::REAL`], with `open_logs` from
+/// A [`Disk`](crate::disk::Disk) says which sizes suit it. A real one has [`StoreSizes::REAL`], with `open_logs` from
 /// the process's limit and `reclaim_step_bytes` from the page size. A simulated one can be given small sizes, so that a short run crosses every limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Sizes {
+pub struct StoreSizes {
     /// The size of a new half of the journal. It is small to keep startup fast.
     pub new_half_bytes: usize,
     /// The size limit of an entry of the journal. For a larger append, flushing the segment is cheaper than a copy.
@@ -31,7 +31,7 @@ pub struct Sizes {
     pub reclaim_step_bytes: u64,
 }
 
-impl Sizes {
+impl StoreSizes {
     pub const REAL: Self = Self {
         new_half_bytes: 128 << 10,
         entry_bytes: 64 << 10,
@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn a_step_of_reclaiming_cuts_through_no_folio() {
         for (page_kib, folio_mib, step_mib) in [(4, 2, 4), (16, 32, 32), (64, 512, 512)] {
-            let step_bytes = Sizes::for_pages_of(page_kib << 10).reclaim_step_bytes;
+            let step_bytes = StoreSizes::for_pages_of(page_kib << 10).reclaim_step_bytes;
             assert_eq!((step_bytes % (folio_mib << 20), step_bytes >> 20), (0, step_mib), "{page_kib} KiB");
         }
     }

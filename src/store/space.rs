@@ -88,7 +88,7 @@ enum Reserve {
     Spent,
 }
 
-/// The result of [`Space::renew_reserve`].
+/// The result of [`DiskSpace::renew_reserve`].
 #[derive(Debug)]
 pub enum ReserveRenewal {
     Created,
@@ -122,7 +122,7 @@ struct State {
 }
 
 /// The state of the disk's space, shared by all writers.
-pub struct Space {
+pub struct DiskSpace {
     disk: Arc<dyn Disk>,
     limits: SpaceLimits,
     low: AtomicBool,
@@ -132,7 +132,7 @@ pub struct Space {
     reserve_lock: Mutex<()>,
 }
 
-impl Space {
+impl DiskSpace {
     /// Adopts an existing reserve and removes an unfinished one. It does not measure the disk yet.
     pub fn new(disk: Arc<dyn Disk>, limits: SpaceLimits) -> Self {
         let reserve = disk.size(Path::new(RESERVE)).map_or(Reserve::Absent, |bytes| Reserve::Present { bytes });

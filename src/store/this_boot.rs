@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use oncelog_engine::log::scan::Tail;
+use oncelog_engine::log::scan::CrashTail;
 use oncelog_engine::{PartitionId, SortedSet};
 
 use crate::StoreError;
@@ -60,8 +60,12 @@ impl BootNotes {
     }
 
     /// What a crash can have done to the end of this partition's log.
-    pub fn tail(&self, part: PartitionId) -> Tail {
-        if part.0 >= self.first_new || self.recovered.contains(&part) { Tail::AsWritten } else { Tail::MayBeTorn }
+    pub fn tail(&self, part: PartitionId) -> CrashTail {
+        if part.0 >= self.first_new || self.recovered.contains(&part) {
+            CrashTail::AsWritten
+        } else {
+            CrashTail::MayBeTorn
+        }
     }
 }
 
@@ -103,15 +107,15 @@ impl ThisBoot {
     }
 
     /// See [`BootNotes::tail`].
-    pub fn tail(&self, part: PartitionId) -> Tail {
-        self.0.as_ref().map_or(Tail::MayBeTorn, |open| open.notes.lock().tail(part))
+    pub fn tail(&self, part: PartitionId) -> CrashTail {
+        self.0.as_ref().map_or(CrashTail::MayBeTorn, |open| open.notes.lock().tail(part))
     }
 
     /// Records that a log was opened, so that nothing of an earlier power cut is left in it.
     pub fn record_recovered(&self, part: PartitionId) -> Result<(), StoreError> {
         let Some(open) = &self.0 else { return Ok(()) };
         let mut notes = open.notes.lock();
-        if notes.tail(part) == Tail::MayBeTorn {
+        if notes.tail(part) == CrashTail::MayBeTorn {
             unless_full(open.file.write_at(&[IoSlice::new(&encode(open.seed, part.0))], notes.end))?;
             notes.end += RECORD_BYTES as u64;
             notes.recovered.insert(part);
@@ -121,7 +125,7 @@ impl ThisBoot {
 
     /// Whether `meta.db` knows every transaction that is open in a log. Only a power cut can lose such a row.
     pub fn is_reconciled(&self) -> bool {
-        self.tail(RECONCILED) == Tail::AsWritten
+        self.tail(RECONCILED) == CrashTail::AsWritten
     }
 
     /// Call this when the rows that recovery has changed are stored.

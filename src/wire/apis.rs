@@ -6,7 +6,7 @@ use oncelog_engine::partition::TxnProtocol;
 
 /// Whether a request can be pipelined with others on its connection (V-131, V-133).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Order {
+pub enum RequestOrder {
     /// The request may start while earlier ones of its kind are in flight, so a producer's batches can share a flush.
     Pipelined,
     /// The request waits for all earlier responses, and blocks later requests.
@@ -15,7 +15,7 @@ pub enum Order {
 
 /// One row of the version table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Versions {
+pub struct VersionRow {
     /// The lowest version that ApiVersions lists.
     pub listed: i16,
     /// The lowest version that is served. A lower one closes the connection (V-104). Only Produce lists more versions
@@ -25,12 +25,12 @@ pub struct Versions {
     pub highest: i16,
     /// The first version with compact lengths and tagged fields (KIP-482). It exceeds `highest` if none has them.
     pub flexible: i16,
-    pub order: Order,
+    pub order: RequestOrder,
 }
 
 /// What ApiVersions offers to one client. Versions that it leaves out are served nevertheless, as in Kafka.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Offer {
+pub struct VersionOffer {
     pub transactions: TxnProtocol,
     /// Whether requests for records and offsets may name topics by id.
     pub topic_ids: bool,
@@ -71,14 +71,14 @@ macro_rules! apis {
             }
 
             #[inline]
-            pub const fn versions(self) -> Versions {
+            pub const fn versions(self) -> VersionRow {
                 match self {
-                    $(Self::$name => Versions {
+                    $(Self::$name => VersionRow {
                         listed: $listed,
                         lowest: $lowest,
                         highest: $highest,
                         flexible: $flexible,
-                        order: Order::$order,
+                        order: RequestOrder::$order,
                     },)+
                 }
             }
@@ -169,7 +169,7 @@ impl Api {
 
     /// Returns the highest version that ApiVersions lists. Some clients choose their transaction protocol by these
     /// versions and not by the feature level, so the classic offer has none of KIP-890.
-    pub fn highest_listed(self, offer: Offer) -> i16 {
+    pub fn highest_listed(self, offer: VersionOffer) -> i16 {
         const CLASSIC: [(Api, i16); 6] = [
             (Api::Produce, 9),
             (Api::InitProducerId, 4),

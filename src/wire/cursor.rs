@@ -1,6 +1,6 @@
 //! Adds the varints, lengths and tagged fields of Kafka's protocol to the byte reader, and says why a request is invalid.
 
-use oncelog_engine::fields::Reader;
+use oncelog_engine::fields::RowReader;
 
 /// Why bytes are not a valid request (V-105, V-106).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -29,11 +29,11 @@ pub enum Malformed {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Cursor<'a>(Reader<'a>);
+pub(super) struct Cursor<'a>(RowReader<'a>);
 
 impl<'a> Cursor<'a> {
     pub(super) const fn new(bytes: &'a [u8]) -> Self {
-        Self(Reader::new(bytes))
+        Self(RowReader::new(bytes))
     }
 
     pub(super) const fn remaining(&self) -> usize {

@@ -13,13 +13,13 @@ const INLINE_BYTES: usize = 512;
 const DIVERGING_BYTES: u8 = 13;
 
 /// A piece of a response, whose bytes need not be in memory.
-pub trait Payload: From<Bytes> {
+pub trait FetchPayload: From<Bytes> {
     fn size(&self) -> usize;
 
     fn in_memory(&self) -> Option<&Bytes>;
 }
 
-impl Payload for Bytes {
+impl FetchPayload for Bytes {
     fn size(&self) -> usize {
         self.len()
     }
@@ -31,7 +31,7 @@ impl Payload for Bytes {
 
 /// One partition of the response. Its three offsets are -1 if it has an error (T-511).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Partition<P = Bytes> {
+pub struct FetchedPartition<P = Bytes> {
     pub index: i32,
     pub error_code: i16,
     pub high_watermark: Offset,
@@ -47,7 +47,7 @@ pub struct Partition<P = Bytes> {
     pub records: P,
 }
 
-impl<P: Payload> Partition<P> {
+impl<P: FetchPayload> FetchedPartition<P> {
     /// Builds the entry of a refused partition (F-733).
     pub fn refused(index: i32, error_code: i16, aborted: Option<Vec<(i64, Offset)>>) -> Self {
         Self {
@@ -66,14 +66,14 @@ impl<P: Payload> Partition<P> {
 
 /// Writes a response, one topic at a time.
 #[derive(Debug)]
-pub struct Writer<P> {
+pub struct FetchResponseWriter<P> {
     version: i16,
     flexible: bool,
     pieces: Vec<P>,
     pub(super) head: BytesMut,
 }
 
-impl<P: Payload> Writer<P> {
+impl<P: FetchPayload> FetchResponseWriter<P> {
     /// Begins a response. `session_id` is 0 without a session (v7+).
     pub fn begin(version: i16, error_code: i16, session_id: i32, topics: usize) -> Self {
         let flexible = Api::Fetch.is_flexible(version);
@@ -106,7 +106,7 @@ impl<P: Payload> Writer<P> {
     }
 
     /// Writes a topic with the key that the request has for it, which is an id from version 13 on.
-    pub fn topic(&mut self, topic: &TopicKey, partitions: impl ExactSizeIterator<Item = Partition<P>>) {
+    pub fn topic(&mut self, topic: &TopicKey, partitions: impl ExactSizeIterator<Item = FetchedPartition<P>>) {
         match topic {
             TopicKey::Name(name) => self.name(name.as_str()),
             TopicKey::Id(id) => self.head.put_slice(&id.0),
@@ -128,7 +128,7 @@ impl<P: Payload> Writer<P> {
         self.head.put_slice(name.as_bytes());
     }
 
-    fn partition(&mut self, partition: Partition<P>) {
+    fn partition(&mut self, partition: FetchedPartition<P>) {
         self.head.put_i32(partition.index);
         self.head.put_i16(partition.error_code);
         self.head.put_i64(partition.high_watermark);

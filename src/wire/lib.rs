@@ -21,7 +21,7 @@ pub mod share;
 pub mod skim;
 pub mod transactions;
 
-pub use apis::{Api, Order};
+pub use apis::{Api, RequestOrder};
 pub use cursor::Malformed;
 
 /// The tagged field with which oncelog's commands ask ListOffsets whether the history lacks earlier decisions. Its partition

@@ -14,7 +14,7 @@ use oncelog_engine::{Refusal, SortedMap};
 
 /// The largest metric or resource. Kafka's clients write about a hundred bytes for each.
 const MAX_MESSAGE_BYTES: usize = 32 << 10;
-/// The limit on the samples of one push, measured by [`Sample::weight`]. Data points repeat their metric's name and
+/// The limit on the samples of one push, measured by [`MetricSample::weight`]. Data points repeat their metric's name and
 /// their resource's labels, so the size of the push alone does not bound them.
 const MAX_WEIGHT: usize = 4 << 20;
 /// What a sample and a label weigh besides their texts.
@@ -38,7 +38,7 @@ pub enum SampleKind {
 
 /// One data point.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Sample {
+pub struct MetricSample {
     pub name: String,
     pub kind: SampleKind,
     /// The attributes of the data point and of its resource.
@@ -46,7 +46,7 @@ pub struct Sample {
     pub value: f64,
 }
 
-impl Sample {
+impl MetricSample {
     fn weight(&self) -> usize {
         let labels = self.labels.iter().map(|(key, value)| key.len() + value.len() + OVERHEAD);
         self.name.len() + OVERHEAD + labels.sum::<usize>()
@@ -57,9 +57,9 @@ impl Sample {
 ///
 /// # Errors
 /// `InvalidRecord` if the message is malformed, and `TelemetryTooLarge` at a limit.
-pub fn read(payload: &[u8], mut each: impl FnMut(Sample)) -> Result<(), Refusal> {
+pub fn read(payload: &[u8], mut each: impl FnMut(MetricSample)) -> Result<(), Refusal> {
     let mut weight = 0;
-    let mut count = |sample: Sample| {
+    let mut count = |sample: MetricSample| {
         weight += sample.weight();
         (weight <= MAX_WEIGHT).then(|| each(sample)).ok_or(Refusal::TelemetryTooLarge)
     };
@@ -102,7 +102,7 @@ fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, Refusal> {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a value is only shown, and is exact up to 2^53")]
-fn samples(metric: Metric, shared: &SortedMap<String, String>) -> impl Iterator<Item = Sample> {
+fn samples(metric: Metric, shared: &SortedMap<String, String>) -> impl Iterator<Item = MetricSample> {
     let (kind, points) = match metric.data {
         Some(Data::Gauge(gauge)) => (SampleKind::Gauge, gauge.data_points),
         Some(Data::Sum(sum)) if sum.aggregation_temporality() == AggregationTemporality::Delta => {
@@ -119,7 +119,7 @@ fn samples(metric: Metric, shared: &SortedMap<String, String>) -> impl Iterator<
             number_data_point::Value::AsInt(value) => value as f64,
         };
         let labels = shared.clone().into_iter().chain(labels(point.attributes)).collect();
-        Some(Sample { name: metric.name.clone(), kind, labels, value })
+        Some(MetricSample { name: metric.name.clone(), kind, labels, value })
     })
 }
 

@@ -4,10 +4,10 @@
 use bytes::{BufMut, Bytes};
 use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 
-use oncelog_engine::group::share::{AckBatch, Acquired};
+use oncelog_engine::group::share::{AckBatch, AcquiredRange};
 use oncelog_engine::{Refusal, TopicId};
 
-use super::fetch_response::Writer;
+use super::fetch_response::FetchResponseWriter;
 use super::{Api, codes};
 
 /// A ShareFetch or ShareAcknowledge request. A null id reads as empty.
@@ -101,14 +101,14 @@ pub struct SharedRecords {
     pub ack_code: i16,
     /// Whole batches. The client takes only the acquired records from them.
     pub records: Bytes,
-    pub acquired: Vec<Acquired>,
+    pub acquired: Vec<AcquiredRange>,
 }
 
 impl ShareResponse {
     /// Returns the pieces of the body. Records are not copied, so they keep their memory reserved until they are sent.
     pub fn write(self, api: Api, version: i16) -> Vec<Bytes> {
         let is_fetch = api == Api::ShareFetch;
-        let mut out = Writer::flexible();
+        let mut out = FetchResponseWriter::flexible();
         out.head.put_i32(self.throttle_ms);
         put_error(&mut out, self.error_code);
         if is_fetch || version >= 2 {
@@ -125,7 +125,7 @@ impl ShareResponse {
 }
 
 impl SharedRecords {
-    fn write(self, out: &mut Writer<Bytes>, is_fetch: bool) {
+    fn write(self, out: &mut FetchResponseWriter<Bytes>, is_fetch: bool) {
         out.head.put_i32(self.index);
         if is_fetch {
             put_error(out, self.error_code);
@@ -139,7 +139,7 @@ impl SharedRecords {
         if is_fetch {
             out.count(Some(self.records.len()));
             out.records(self.records);
-            out.structs(self.acquired, |out, Acquired { offsets, deliveries }| {
+            out.structs(self.acquired, |out, AcquiredRange { offsets, deliveries }| {
                 out.head.put_i64(offsets.start);
                 out.head.put_i64(offsets.end - 1);
                 out.head.put_i16(deliveries);
@@ -149,7 +149,7 @@ impl SharedRecords {
 }
 
 /// Writes a code and a null message.
-fn put_error(out: &mut Writer<Bytes>, code: i16) {
+fn put_error(out: &mut FetchResponseWriter<Bytes>, code: i16) {
     out.head.put_i16(code);
     out.count(None);
 }

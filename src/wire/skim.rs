@@ -8,7 +8,7 @@ use std::ops::Range;
 pub const KEPT_BYTES: usize = 16 << 10;
 
 #[derive(Debug)]
-pub struct Skim {
+pub struct ProduceSkim {
     version: i16,
     max_bytes: usize,
     kept: Vec<u8>,
@@ -16,7 +16,7 @@ pub struct Skim {
     to_discard: usize,
 }
 
-impl Skim {
+impl ProduceSkim {
     /// Starts reading a frame after its length prefix. `max_bytes` is the request size limit.
     pub const fn new(version: i16, max_bytes: usize) -> Self {
         Self { version, max_bytes, kept: Vec::new(), to_discard: 0 }

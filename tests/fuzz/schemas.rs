@@ -4,7 +4,7 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use oncelog_payload::{Encoder, Meaning, decode_with};
+use oncelog_payload::{SchemaEncoder, ValueMeaning, decode_with};
 use prost::Message;
 
 use crate::Seeds;
@@ -45,12 +45,12 @@ fn check(kind: &str, input: &[u8], as_text: fn(&[u8]) -> String) {
     // A thread has the small stack on which the console decodes.
     let decode = || decode_with(kind, &as_text(schema), &references, value);
     match std::thread::scope(|scope| scope.spawn(decode).join().unwrap()) {
-        Meaning::Decoded { json, .. } => {
+        ValueMeaning::Decoded { json, .. } => {
             assert!(!json.contains('\n'), "{json}");
             serde_json::from_str::<serde::de::IgnoredAny>(&json).unwrap();
         }
-        Meaning::Undecoded(why) => assert!(!why.is_empty() && why.len() < 1_000, "{why}"),
-        Meaning::Unknown | Meaning::Unanswered(_) => panic!("no registry was asked"),
+        ValueMeaning::Undecoded(why) => assert!(!why.is_empty() && why.len() < 1_000, "{why}"),
+        ValueMeaning::Unknown | ValueMeaning::Unanswered(_) => panic!("no registry was asked"),
     }
 }
 
@@ -82,7 +82,7 @@ pub(crate) fn check_encoders(input: &[u8]) {
     };
     let kind = ["AVRO", "PROTOBUF", "JSON"][usize::from(*format) % 3];
     let encode = || {
-        let encoder = Encoder::new(1, kind, &lossy(schema))?;
+        let encoder = SchemaEncoder::new(1, kind, &lossy(schema))?;
         let stored = encoder.encode(value)?;
         // It may be beyond a limit of reading, but it must match its schema.
         let read = encoder.decode(&stored);

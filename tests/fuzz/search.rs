@@ -2,31 +2,31 @@
 
 use std::time::Duration;
 
-use oncelog_engine::batch::build::{Batch, Record};
-use oncelog_engine::batch::contents::Contents;
-use oncelog_payload::{Decoder, Filter, Search, Verdict};
+use oncelog_engine::batch::build::{BatchToWrite, RecordToWrite};
+use oncelog_engine::batch::contents::BatchContents;
+use oncelog_payload::{RecordDecoder, RecordSearch, SearchFilter, SearchVerdict};
 
 use crate::Seeds;
 use crate::schemas::{SEPARATOR, split};
 
-fn judge(filter: &Filter, value: &[u8]) -> Verdict {
-    let record = Record { key: Some(value.into()), value: Some(value.into()), ..Record::default() };
-    let batch = Batch { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records: vec![record] };
+fn judge(filter: &SearchFilter, value: &[u8]) -> SearchVerdict {
+    let record = RecordToWrite { key: Some(value.into()), value: Some(value.into()), ..RecordToWrite::default() };
+    let batch = BatchToWrite { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records: vec![record] };
     let batch = batch.encode().unwrap();
-    let contents = Contents::of(&batch, usize::MAX).unwrap();
+    let contents = BatchContents::of(&batch, usize::MAX).unwrap();
     let record = contents.records().next().unwrap().unwrap();
-    Search::new(filter).judge(&Decoder::new(None, Duration::ZERO).show("t", &record))
+    RecordSearch::new(filter).judge(&RecordDecoder::new(None, Duration::ZERO).show("t", &record))
 }
 
 pub(crate) fn check(input: &[u8]) {
     let Some((text, value)) = split(input) else { return };
     let text = String::from_utf8_lossy(text).into_owned();
-    let by_text = judge(&Filter { text: text.clone(), ..Filter::default() }, value);
-    assert!(by_text == Verdict::Match || !str::from_utf8(value).is_ok_and(|value| value.contains(&text)));
-    let by_key = judge(&Filter { key: Some(text.clone()), ..Filter::default() }, value);
-    assert!(by_key == Verdict::Match || value != text.as_bytes());
+    let by_text = judge(&SearchFilter { text: text.clone(), ..SearchFilter::default() }, value);
+    assert!(by_text == SearchVerdict::Match || !str::from_utf8(value).is_ok_and(|value| value.contains(&text)));
+    let by_key = judge(&SearchFilter { key: Some(text.clone()), ..SearchFilter::default() }, value);
+    assert!(by_key == SearchVerdict::Match || value != text.as_bytes());
     let Ok(condition) = text.parse() else { return };
-    let by_field = Filter { conditions: vec![condition], ..Filter::default() };
+    let by_field = SearchFilter { conditions: vec![condition], ..SearchFilter::default() };
     let verdict = judge(&by_field, value);
     // Blanks do not decide. Only JSON that its parser leaves as it is can be laid out anew without another change.
     let json = serde_json::from_slice::<serde_json::Value>(value);

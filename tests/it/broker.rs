@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::thread::JoinHandle;
 
-use oncelog_cluster::Writer;
+use oncelog_cluster::LeaderWriter;
 use oncelog_config::{Config, ConsoleBind, HostPort, ListenerName};
-use oncelog_server::{Dependencies, Running, start};
+use oncelog_server::{BrokerDependencies, RunningBroker, start};
 use oncelog_store::disk::Disk;
 use oncelog_store::log::is_partition;
 use oncelog_store::names::{partition_file, root_file};
@@ -26,7 +26,7 @@ use crate::raw::Client;
 /// Dropping the broker simulates a crash.
 pub(crate) struct TestBroker {
     runtime: Runtime,
-    running: Option<Running>,
+    running: Option<RunningBroker>,
     config: Config,
     broken: Arc<AtomicBool>,
     dir: Arc<TempDir>,
@@ -67,7 +67,7 @@ impl TestBroker {
     }
 
     /// Starts a broker with a changed configuration and dependencies, such as a manual clock or a failing disk.
-    pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut Dependencies)) -> Self {
+    pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut BrokerDependencies)) -> Self {
         // The program does this in `main`. Here many brokers and their clients share one process.
         let limit = getrlimit(Resource::Nofile);
         setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }).unwrap();
@@ -100,12 +100,12 @@ impl TestBroker {
     }
 
     /// Restarts a stopped or crashed broker on the same directory. The ports may change.
-    pub(crate) fn start_again(&mut self, rebuild: impl FnOnce(&mut Dependencies)) {
+    pub(crate) fn start_again(&mut self, rebuild: impl FnOnce(&mut BrokerDependencies)) {
         assert!(self.running.is_none(), "the broker still runs");
         self.planted = self.unlisted_files();
         let broken = Arc::new(AtomicBool::new(false));
         self.broken = Arc::clone(&broken);
-        let mut parts = Dependencies::real(&self.config);
+        let mut parts = BrokerDependencies::real(&self.config);
         parts.on_broken = Box::new(move |_| broken.store(true, Ordering::Release));
         parts.back_ends = Some(self.back_ends.connect());
         parts.wrap_timing = Box::new(cluster::QuickLease::wrap);
@@ -135,7 +135,7 @@ impl TestBroker {
         self.running().admin
     }
 
-    pub(crate) fn running(&self) -> &Running {
+    pub(crate) fn running(&self) -> &RunningBroker {
         self.running.as_ref().expect("a broker that runs")
     }
 
@@ -165,7 +165,7 @@ impl TestBroker {
         self.broken.load(Ordering::Acquire)
     }
 
-    fn take_running(&mut self) -> Running {
+    fn take_running(&mut self) -> RunningBroker {
         let readers = std::mem::take(&mut self.readers);
         members::stop_readers(self, readers);
         self.running.take().expect("a broker that runs")
@@ -214,7 +214,7 @@ impl TestBroker {
     }
 }
 
-fn writer_of(running: &Running) -> Weak<Writer> {
+fn writer_of(running: &RunningBroker) -> Weak<LeaderWriter> {
     match running.broker.leadership() {
         Some(leadership) => Arc::downgrade(&leadership.writer),
         None => Weak::new(),
@@ -223,7 +223,7 @@ fn writer_of(running: &Running) -> Weak<Writer> {
 
 /// A leader leaves it to the exit of its process to end its threads. Here they finish their step, and a restore would take
 /// a late frame or sign for a living leader. The next startup would also share its cache with them.
-fn await_leader_threads(writer: &Weak<Writer>) {
+fn await_leader_threads(writer: &Weak<LeaderWriter>) {
     // `TestBroker` keeps one reference for its disk. A test must drop its own clones of the writer and the broker first.
     until("the end of the leader's threads", || writer.strong_count() <= 1);
 }

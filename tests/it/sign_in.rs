@@ -22,7 +22,7 @@ impl SignIn for Client {
             let answer = self.sasl_authenticate(message);
             return if answer.auth_bytes.is_empty() { answer } else { self.sasl_authenticate([1]) };
         };
-        let mut exchange = scram::Client::new(hash, user, secret);
+        let mut exchange = scram::ScramClient::new(hash, user, secret);
         let challenge = self.sasl_authenticate(exchange.first());
         if challenge.error_code != 0 {
             return challenge;

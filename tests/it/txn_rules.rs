@@ -20,8 +20,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use oncelog_clock::Clock;
 use oncelog_config::Config;
-use oncelog_server::Dependencies;
-use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_server::BrokerDependencies;
+use oncelog_store::faults::{DiskFault, DiskFaultRule, DiskFaults, FaultyDisk, Operation};
 use oncelog_test_support::error_codes::CONCURRENT_TRANSACTIONS;
 
 use crate::broker::TestBroker;
@@ -96,7 +96,7 @@ impl Scene {
         (Self::on(|_| {}, move |parts| parts.clock = own), clock)
     }
 
-    pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut Dependencies)) -> Self {
+    pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut BrokerDependencies)) -> Self {
         let faults = DiskFaults::default();
         let disk = faulty(&faults);
         let broker = TestBroker::on(change, |parts| {
@@ -120,7 +120,7 @@ impl Scene {
 
     /// Makes all writes to [`HELD`] fail, including markers.
     pub(crate) fn hold(&self) {
-        self.faults.add(Rule::always(Operation::Write, &format!("{HELD}-"), DiskFault::NoSpace));
+        self.faults.add(DiskFaultRule::always(Operation::Write, &format!("{HELD}-"), DiskFault::NoSpace));
     }
 
     pub(crate) fn release(&self) {
@@ -128,7 +128,7 @@ impl Scene {
     }
 
     /// Crashes the broker, clears the faults and restarts it with the dependencies that `rebuild` sets.
-    pub(crate) fn crash_and_start(&mut self, rebuild: impl FnOnce(&mut Dependencies)) {
+    pub(crate) fn crash_and_start(&mut self, rebuild: impl FnOnce(&mut BrokerDependencies)) {
         self.broker.crash();
         self.release();
         let disk = faulty(&self.faults);
@@ -185,7 +185,7 @@ impl Scene {
     }
 }
 
-fn faulty(faults: &DiskFaults) -> impl FnOnce(&mut Dependencies) + use<> {
+fn faulty(faults: &DiskFaults) -> impl FnOnce(&mut BrokerDependencies) + use<> {
     let faults = faults.clone();
     move |parts| parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, faults)))
 }

@@ -9,15 +9,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, Credentials};
-use oncelog_backends::postgres::{ConnectionString, Database, DatabaseSettings};
+use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, S3KeySource};
+use oncelog_backends::postgres::{ConnectionString, DatabaseSettings, PostgresDatabase};
 use oncelog_cluster::{
-    Checkpoint, Claimed, ClusterDisk, ClusterRows, FORMAT, Follower, Limits, Setup, Sizes, Timing, Transfers, Writer,
+    CheckpointRun, ClaimResult, ClusterDisk, ClusterLimits, ClusterRows, ClusterSetup, ClusterSizes, ClusterTiming,
+    FORMAT, JournalFollower, LeaderWriter, TransferLimits,
 };
 use oncelog_engine::Now;
-use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint, RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, PartitionRow, RecoveryPoint, RowKey, RowValue};
 use oncelog_engine::log::segments::{FileKind, file_name, partition_dir};
-use oncelog_engine::partition::Partition;
+use oncelog_engine::partition::PartitionState;
 use oncelog_store::disk::{Disk, read_file};
 use oncelog_store::meta::CoordinatorStore;
 use oncelog_store::os_disk::OsDisk;
@@ -36,7 +37,7 @@ const CHECKPOINT_PIECES: i64 = 180;
 
 struct SystemTiming(Instant);
 
-impl Timing for SystemTiming {
+impl ClusterTiming for SystemTiming {
     fn now(&self) -> Now {
         let ms = |time: Duration| i64::try_from(time.as_millis()).unwrap();
         Now { mono_ms: ms(self.0.elapsed()), wall_ms: ms(SystemTime::UNIX_EPOCH.elapsed().unwrap()) }
@@ -47,28 +48,28 @@ impl Timing for SystemTiming {
     }
 }
 
-fn lead(url: String, folder: &Path, cache: &Path) -> Arc<Writer> {
+fn lead(url: String, folder: &Path, cache: &Path) -> Arc<LeaderWriter> {
     let env = &|_: &str| None;
     let settings = DatabaseSettings { string: ConnectionString::Text(url), password_file: None, ca_file: None, env };
-    let database = Database::open(&settings).unwrap();
+    let database = PostgresDatabase::open(&settings).unwrap();
     let bucket = BucketSettings {
         url: &format!("file://{}", folder.display()),
         endpoint: None,
         region: None,
-        credentials: Credentials::Keys,
+        credentials: S3KeySource::Keys,
         keys_file: None,
         policy: BucketPolicy::NONE,
         env,
     };
-    let limits = Limits {
+    let limits = ClusterLimits {
         cache_bytes: 1 << 30,
         journal_bytes: 1 << 30,
         copies_bytes: 1 << 20,
         history_ms: 0,
         database_bytes_per_second: 0,
-        transfers: Transfers::within(0),
+        transfers: TransferLimits::within(0),
     };
-    let setup = Setup {
+    let setup = ClusterSetup {
         connect: Arc::new(move || database.journal()),
         objects: bucket::open(&bucket).unwrap(),
         cache: Arc::new(OsDisk::new(cache).unwrap()),
@@ -78,20 +79,20 @@ fn lead(url: String, folder: &Path, cache: &Path) -> Arc<Writer> {
         writer: 1,
         fresh_id: String::new(),
         limits,
-        sizes: Sizes::REAL,
+        sizes: ClusterSizes::REAL,
         format: FORMAT,
         contact: None,
         has_download_threads: false,
     };
-    let mut follower = Box::new(Follower::start(&setup).unwrap());
+    let mut follower = Box::new(JournalFollower::start(&setup).unwrap());
     while follower.poll().unwrap().frames > 0 {}
-    let Ok(Claimed::Won(writer)) = follower.claim() else { panic!("a broker still leads") };
+    let Ok(ClaimResult::Won(writer)) = follower.claim() else { panic!("a broker still leads") };
     writer
 }
 
 /// All logs have the same shape.
 struct Builder {
-    writer: Arc<Writer>,
+    writer: Arc<LeaderWriter>,
     disk: ClusterDisk,
     folder: PathBuf,
     /// The one batch with which each log began.
@@ -128,10 +129,10 @@ pub(super) fn build(url: String, folder: &Path, pieces: i64) {
     builder.append_batch();
     builder.write_indexes();
     let Builder { base, end, bytes, .. } = builder;
-    builder.append(end, FileKind::Snapshot, &Partition::new(0, 0).snapshot());
+    builder.append(end, FileKind::Snapshot, &PartitionState::new(0, 0).snapshot());
     let point =
         Some(RecoveryPoint { active_base: base, synced_pos: bytes.into(), synced_offset: end, snapshot_at: end });
-    let mut changed = Rows::default();
+    let mut changed = ChangedRows::default();
     for (part, row) in rows.parts {
         changed.put(RowKey::Part(part), Some(RowValue::Part(PartitionRow { point, ..row })));
     }
@@ -187,7 +188,7 @@ impl Builder {
     }
 
     fn checkpoint(&self) {
-        let mut checkpoint = Checkpoint::begin(&self.writer).unwrap();
+        let mut checkpoint = CheckpointRun::begin(&self.writer).unwrap();
         let finished = std::iter::repeat_with(|| checkpoint.step(&self.writer).unwrap()).flatten().next().unwrap();
         self.writer.trim(finished.at).unwrap();
         self.writer.replicated_state().tidy().unwrap();

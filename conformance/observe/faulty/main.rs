@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use lexopt::{Arg, Parser, ValueExt};
 use oncelog_broker::telemetry;
-use oncelog_config::{Config, Environment, Flags};
-use oncelog_server::Dependencies;
-use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_config::{Config, ConfigFlags, Environment};
+use oncelog_server::BrokerDependencies;
+use oncelog_store::faults::{DiskFault, DiskFaultRule, DiskFaults, FaultyDisk, Operation};
 
 /// The polling interval for the switch file.
 const LOOK: Duration = Duration::from_millis(50);
@@ -36,7 +36,7 @@ fn main() -> Result<(), Failure> {
     let _telemetry = telemetry::init(&config)?;
     let faults = DiskFaults::default();
     let own = faults.clone();
-    let mut parts = Dependencies::real(&config);
+    let mut parts = BrokerDependencies::real(&config);
     parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, own)));
     tracing::info!(switch = %switch.display(), "fails as this file says");
     std::thread::spawn(move || follow(&switch, &faults));
@@ -45,7 +45,7 @@ fn main() -> Result<(), Failure> {
 }
 
 fn load(words: impl Iterator<Item = OsString>) -> Result<Config, Failure> {
-    let (mut parser, mut flags) = (Parser::from_args(words), Flags::default());
+    let (mut parser, mut flags) = (Parser::from_args(words), ConfigFlags::default());
     while let Some(flag) = parser.next()? {
         let setting = match flag {
             Arg::Long("data-dir") => format!("data_dir={}", parser.value()?.string()?),
@@ -71,8 +71,8 @@ fn follow(switch: &Path, faults: &DiskFaults) {
                 malloc_stats();
             } else if let Some(text) = &wanted {
                 faults.add(match text.strip_prefix("sync ") {
-                    Some(path) => Rule::once(Operation::Sync, path, DiskFault::Io),
-                    None => Rule::always(Operation::Write, text, DiskFault::NoSpace),
+                    Some(path) => DiskFaultRule::once(Operation::Sync, path, DiskFault::Io),
+                    None => DiskFaultRule::always(Operation::Write, text, DiskFault::NoSpace),
                 });
             }
             failing = wanted;

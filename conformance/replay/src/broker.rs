@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use oncelog_config::{Config, HostPort, ListenerName};
-use oncelog_server::{Dependencies, Running, start};
-use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_server::{BrokerDependencies, RunningBroker, start};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, DiskFaults, FaultyDisk, Operation};
 use oncelog_test_support::child::free_port;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
@@ -100,7 +100,7 @@ impl Drop for Process {
 
 pub(crate) struct InProcess {
     runtime: Runtime,
-    running: Option<Running>,
+    running: Option<RunningBroker>,
     pub(crate) address: SocketAddr,
     faults: DiskFaults,
     _dir: TempDir,
@@ -117,7 +117,7 @@ impl InProcess {
         config.storage.reserve_bytes = 0;
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
         let faults = DiskFaults::default();
-        let mut parts = Dependencies::real(&config);
+        let mut parts = BrokerDependencies::real(&config);
         let own = faults.clone();
         parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, own)));
         let running =
@@ -129,7 +129,7 @@ impl InProcess {
 
 impl Gate for InProcess {
     fn hold(&self) {
-        self.faults.add(Rule::always(Operation::Write, HELD, DiskFault::NoSpace));
+        self.faults.add(DiskFaultRule::always(Operation::Write, HELD, DiskFault::NoSpace));
     }
 
     fn release(&self) {

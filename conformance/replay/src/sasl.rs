@@ -1,6 +1,6 @@
 //! The tokens of SaslAuthenticate, which a script names instead of spelling out their bytes.
 
-use oncelog_auth::scram::Client;
+use oncelog_auth::scram::ScramClient;
 use oncelog_engine::access::ScramMechanism;
 
 use crate::codec::{hex, unhex};
@@ -11,7 +11,7 @@ const FIELD: &str = "AuthBytes";
 /// The SCRAM-SHA-256 exchange that a script began last.
 #[derive(Default)]
 pub(crate) struct Tokens {
-    client: Option<Client>,
+    client: Option<ScramClient>,
     challenge: Vec<u8>,
     proof: Vec<u8>,
 }
@@ -24,7 +24,7 @@ impl Tokens {
         let token = match words[..] {
             ["plain", user, password] => format!("\0{user}\0{password}").into_bytes(),
             ["first", user, password] => {
-                self.client.insert(Client::new(ScramMechanism::Sha256, user, password)).first()
+                self.client.insert(ScramClient::new(ScramMechanism::Sha256, user, password)).first()
             }
             ["same-first"] => self.client.as_ref().ok_or("no exchange has begun")?.first(),
             ["proof"] => self.prove(&self.challenge.clone())?,

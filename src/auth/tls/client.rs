@@ -10,7 +10,7 @@ use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 
-use oncelog_config::{KeyPairFiles, Store};
+use oncelog_config::{KeyPairFiles, KeyStore};
 
 use super::provider_with;
 use super::stores::{certificates, identity};
@@ -29,31 +29,31 @@ pub type ClientStream<S> = tokio_rustls::client::TlsStream<S>;
 
 /// Which servers a client accepts.
 #[derive(Debug, Clone)]
-pub enum Trust {
+pub enum ServerTrust {
     /// Accepts certificates signed by the system's CAs, or by those in `SSL_CERT_FILE`.
     System,
     /// Accepts the certificates in this store, and those signed by a CA in it.
-    Store(Store),
-    /// Like `Store`, under any host name.
-    StoreWithAnyName(Store),
+    Store(KeyStore),
+    /// Like `KeyStore`, under any host name.
+    StoreWithAnyName(KeyStore),
     /// Accepts only the first certificate in this store, under any host name.
-    Pinned(Store),
+    Pinned(KeyStore),
 }
 
-impl Trust {
+impl ServerTrust {
     /// Trusts a file that has no password, or else the system's CAs.
     pub fn file(path: Option<&Path>) -> Self {
-        path.map_or(Self::System, |path| Self::Store(Store::file(path)))
+        path.map_or(Self::System, |path| Self::Store(KeyStore::file(path)))
     }
 }
 
 /// Builds a client configuration. `own` is the client's certificate and key.
-pub fn client_config(trust: &Trust, own: Option<&KeyPairFiles>) -> Result<Arc<ClientConfig>, String> {
+pub fn client_config(trust: &ServerTrust, own: Option<&KeyPairFiles>) -> Result<Arc<ClientConfig>, String> {
     let servers = match trust {
-        Trust::System => Servers::OfPublicCas(Trusted::read(&Store::file(&system_bundle()?))?),
-        Trust::Store(store) => Servers::Of(Trusted::read(store)?),
-        Trust::StoreWithAnyName(store) => Servers::WithAnyName(Trusted::read(store)?),
-        Trust::Pinned(store) => Servers::Pinned(certificates(store)?),
+        ServerTrust::System => Servers::OfPublicCas(Trusted::read(&KeyStore::file(&system_bundle()?))?),
+        ServerTrust::Store(store) => Servers::Of(Trusted::read(store)?),
+        ServerTrust::StoreWithAnyName(store) => Servers::WithAnyName(Trusted::read(store)?),
+        ServerTrust::Pinned(store) => Servers::Pinned(certificates(store)?),
     };
     configure(servers, own)
 }

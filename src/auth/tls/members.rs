@@ -18,16 +18,16 @@ use rustls::{
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsAcceptor;
 
-use super::{ClientStream, Metered, ServerStream, connect, provider};
+use super::{ClientStream, MeteredSocket, ServerStream, connect, provider};
 use crate::sha256;
 
 const NAME: &str = "member.oncelog";
 
 /// The SHA-256 of a certificate.
-pub type Fingerprint = [u8; 32];
+pub type CertFingerprint = [u8; 32];
 
 pub struct MemberKey {
-    pub fingerprint: Fingerprint,
+    pub fingerprint: CertFingerprint,
     client: Arc<ClientConfig>,
     server: TlsAcceptor,
 }
@@ -55,7 +55,7 @@ impl MemberKey {
     }
 
     /// Fails with `InvalidData` unless the other side has the key of the certificate with this hash.
-    pub async fn connect<S>(&self, socket: S, expected: &Fingerprint) -> io::Result<ClientStream<S>>
+    pub async fn connect<S>(&self, socket: S, expected: &CertFingerprint) -> io::Result<ClientStream<S>>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
@@ -65,12 +65,16 @@ impl MemberKey {
     }
 
     /// Fails with `InvalidData` unless the other side has the key of a certificate for which `is_member` holds.
-    pub async fn accept<S, F>(&self, socket: S, is_member: impl FnOnce(Fingerprint) -> F) -> io::Result<ServerStream<S>>
+    pub async fn accept<S, F>(
+        &self,
+        socket: S,
+        is_member: impl FnOnce(CertFingerprint) -> F,
+    ) -> io::Result<ServerStream<S>>
     where
         S: AsyncRead + AsyncWrite + Unpin,
         F: Future<Output = bool>,
     {
-        let mut stream = self.server.accept(Metered::new(socket)).await?;
+        let mut stream = self.server.accept(MeteredSocket::new(socket)).await?;
         let (_, connection) = stream.get_ref();
         let found = fingerprint(connection)?;
         if !is_member(found).await {
@@ -81,7 +85,7 @@ impl MemberKey {
     }
 }
 
-fn fingerprint(connection: &CommonState) -> io::Result<Fingerprint> {
+fn fingerprint(connection: &CommonState) -> io::Result<CertFingerprint> {
     if let Some([certificate]) = connection.peer_certificates() { Ok(sha256(certificate)) } else { Err(stranger()) }
 }
 

@@ -11,12 +11,12 @@ const HANDSHAKE_BYTES: usize = 32 << 10;
 
 /// A socket that limits the bytes read from it until the handshake is complete.
 #[derive(Debug)]
-pub struct Metered<S> {
+pub struct MeteredSocket<S> {
     socket: S,
     left: Option<usize>,
 }
 
-impl<S> Metered<S> {
+impl<S> MeteredSocket<S> {
     pub(super) const fn new(socket: S) -> Self {
         Self { socket, left: Some(HANDSHAKE_BYTES) }
     }
@@ -26,7 +26,7 @@ impl<S> Metered<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Metered<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for MeteredSocket<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -43,7 +43,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Metered<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Metered<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for MeteredSocket<S> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.socket).poll_write(context, bytes)
     }

@@ -17,11 +17,11 @@ use std::sync::Arc;
 
 use rustls::crypto::{CryptoProvider, SupportedKxGroup, ring};
 
-pub use client::{ClientStream, Trust, client_config, connect, trusting_nobody};
-pub use members::{Fingerprint, MemberKey};
-pub use metered::Metered;
+pub use client::{ClientStream, ServerTrust, client_config, connect, trusting_nobody};
+pub use members::{CertFingerprint, MemberKey};
+pub use metered::MeteredSocket;
 pub use reasons::{of_certificate, of_protocol};
-pub use server::{Acceptor, ServerFiles, ServerStream};
+pub use server::{ServerFiles, ServerStream, TlsServer};
 
 #[expect(deprecated, reason = "ring has no post-quantum key exchange; clients that offer one fall back to X25519")]
 fn provider_with(more: &[&'static dyn SupportedKxGroup]) -> Arc<CryptoProvider> {

@@ -13,13 +13,13 @@ use rustls::{ConfigBuilder, ServerConfig, WantsVerifier};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsAcceptor;
 
-use oncelog_config::{ClientAuth, Source, Store, Tls};
+use oncelog_config::{ClientAuth, KeyStore, PemSource, TlsConfig};
 use oncelog_engine::access::Principal;
 use oncelog_metrics::{CertificateExpiry, Metrics};
 
 use super::stores::{bytes, identity};
 use super::trust::{Clients, Trusted};
-use super::{Metered, of_protocol, provider};
+use super::{MeteredSocket, of_protocol, provider};
 use crate::rules::MappingRules;
 use crate::{certificate, sha256, workers};
 
@@ -27,12 +27,12 @@ use crate::{certificate, sha256, workers};
 const POLL: Duration = Duration::from_millis(500);
 
 /// The settings of one port.
-pub type ServerFiles = Tls;
+pub type ServerFiles = TlsConfig;
 /// A connection after its handshake. Writes must be flushed.
-pub type ServerStream<S> = tokio_rustls::server::TlsStream<Metered<S>>;
+pub type ServerStream<S> = tokio_rustls::server::TlsStream<MeteredSocket<S>>;
 
 /// Accepts the TLS connections of one port.
-pub struct Acceptor {
+pub struct TlsServer {
     name: String,
     files: ServerFiles,
     rules: MappingRules,
@@ -48,13 +48,13 @@ struct Loaded {
 /// The digest of each file that can be read.
 type Fingerprint = [Option<[u8; 32]>; 6];
 
-impl std::fmt::Debug for Acceptor {
+impl std::fmt::Debug for TlsServer {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.debug_struct("Acceptor").field("name", &self.name).finish_non_exhaustive()
     }
 }
 
-impl Acceptor {
+impl TlsServer {
     /// Loads the files, and reloads them on change until the acceptor is dropped. `name` identifies the port in logs
     /// and metrics.
     pub fn open(name: &str, files: ServerFiles) -> Result<Arc<Self>, String> {
@@ -71,7 +71,7 @@ impl Acceptor {
     }
 
     /// Fails as [`open`](Self::open) would. It leaves out the stores that a startup creates first.
-    pub fn check(name: &str, files: &ServerFiles, is_generated: impl Fn(&Store) -> bool) -> Result<(), String> {
+    pub fn check(name: &str, files: &ServerFiles, is_generated: impl Fn(&KeyStore) -> bool) -> Result<(), String> {
         let check = || {
             rules(files)?;
             ciphers(files)?;
@@ -108,7 +108,8 @@ impl Acceptor {
         let acceptor = TlsAcceptor::from(Arc::clone(&self.current.lock().config));
         let explained =
             |error: io::Error| error.downcast().map_or_else(|other| other, |tls| refusal(of_protocol(&tls, "client")));
-        let mut stream = workers::drive(Box::pin(acceptor.accept(Metered::new(socket)))).await.map_err(explained)?;
+        let mut stream =
+            workers::drive(Box::pin(acceptor.accept(MeteredSocket::new(socket)))).await.map_err(explained)?;
         stream.get_mut().0.lift();
         Ok(stream)
     }
@@ -137,13 +138,13 @@ fn refusal(why: String) -> io::Error {
 }
 
 fn fingerprint(files: &ServerFiles) -> Fingerprint {
-    let digest = |source: Option<&Source>| Some(sha256(&bytes(source?).ok()?));
+    let digest = |source: Option<&PemSource>| Some(sha256(&bytes(source?).ok()?));
     let stores = [Some(&files.own.cert), Some(&files.own.key), files.client_cas.as_ref()];
     let [[a, b], [c, d], [e, f]] = stores.map(|it| [it.map(|it| &it.source), it.and_then(|it| it.password.as_ref())]);
     [a, b, c, d, e, f].map(digest)
 }
 
-fn reload_loop(acceptor: &Weak<Acceptor>, mut in_use: Fingerprint) {
+fn reload_loop(acceptor: &Weak<TlsServer>, mut in_use: Fingerprint) {
     let mut previous = in_use;
     let mut refused = None;
     loop {
@@ -175,7 +176,7 @@ fn reload_loop(acceptor: &Weak<Acceptor>, mut in_use: Fingerprint) {
 }
 
 fn ciphers(files: &ServerFiles) -> Result<ConfigBuilder<ServerConfig, WantsVerifier>, String> {
-    let Tls { versions, cipher_suites, .. } = files;
+    let TlsConfig { versions, cipher_suites, .. } = files;
     let mut provider = Arc::unwrap_or_clone(provider());
     // rustls has a prefix of its own for the suites of TLS 1.3.
     let is_listed = |name: &str| cipher_suites.contains(&name.replace("TLS13_", "TLS_"));

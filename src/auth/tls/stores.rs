@@ -10,7 +10,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use x509_parser::asn1_rs::{FromDer, Sequence};
 
-use oncelog_config::{KeyPairFiles, Secret, Source, Store};
+use oncelog_config::{KeyPairFiles, KeyStore, PemSource, Secret};
 
 use super::curves::signing_key;
 use crate::certificate::Fields;
@@ -27,15 +27,17 @@ enum Content {
     Pkcs12(Pkcs12Archive),
 }
 
-pub(super) fn bytes(source: &Source) -> Result<Vec<u8>, String> {
+pub(super) fn bytes(source: &PemSource) -> Result<Vec<u8>, String> {
     match source {
-        Source::File(path) => read(path),
+        PemSource::File(path) => read(path),
         // A variable often has its line breaks as escapes.
-        Source::Text(text) => Ok(text.expose().replace("\\n", "\n").replace("\\r", "").replace('\\', "").into_bytes()),
+        PemSource::Text(text) => {
+            Ok(text.expose().replace("\\n", "\n").replace("\\r", "").replace('\\', "").into_bytes())
+        }
     }
 }
 
-fn open(store: &Store) -> Result<Content, String> {
+fn open(store: &KeyStore) -> Result<Content, String> {
     let name = &store.source;
     let bytes = bytes(&store.source)?;
     if JAVA_MAGIC.iter().any(|magic| bytes.starts_with(magic)) {
@@ -67,11 +69,11 @@ fn is_pkcs12(bytes: &[u8]) -> bool {
     }
 }
 
-fn decrypt(pkcs12: &[u8], store: &Store, convert: &str) -> Result<Pkcs12Archive, String> {
-    let Store { source: name, password, password_setting } = store;
+fn decrypt(pkcs12: &[u8], store: &KeyStore, convert: &str) -> Result<Pkcs12Archive, String> {
+    let KeyStore { source: name, password, password_setting } = store;
     let secret = match password {
-        Some(Source::File(path)) => Secret::from_file(path)?,
-        Some(Source::Text(text)) => text.clone(),
+        Some(PemSource::File(path)) => Secret::from_file(path)?,
+        Some(PemSource::Text(text)) => text.clone(),
         None => Secret::new(""),
     };
     Pkcs12Archive::from_pkcs12(pkcs12, secret.expose()).map_err(|error| {
@@ -91,7 +93,7 @@ fn decrypt(pkcs12: &[u8], store: &Store, convert: &str) -> Result<Pkcs12Archive,
 }
 
 /// Reads at least one certificate. The first of a key store is that of its key.
-pub(super) fn certificates(store: &Store) -> Result<Chain, String> {
+pub(super) fn certificates(store: &KeyStore) -> Result<Chain, String> {
     let name = &store.source;
     let found = open(store)?;
     let all = match &found {
@@ -116,7 +118,7 @@ fn chain(archive: &Pkcs12Archive) -> impl Iterator<Item = &CertificateBag> {
     })
 }
 
-fn key(store: &Store) -> Result<PrivateKeyDer<'static>, String> {
+fn key(store: &KeyStore) -> Result<PrivateKeyDer<'static>, String> {
     let name = &store.source;
     let missing = || format!("{name} does not hold a private key in PEM format or as PKCS#12");
     let convert = format!("openssl pkcs8 -topk8 -v2 aes256 -in {name} -out key.pem");

@@ -11,7 +11,7 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
 
-use oncelog_config::Store;
+use oncelog_config::KeyStore;
 
 use super::curves::ALGORITHMS;
 use super::stores::{Chain, certificates};
@@ -27,7 +27,7 @@ pub(super) struct Trusted {
 }
 
 impl Trusted {
-    pub(super) fn read(store: &Store) -> Result<Self, String> {
+    pub(super) fn read(store: &KeyStore) -> Result<Self, String> {
         let mut listed = certificates(store)?;
         let mut authorities = RootCertStore::empty();
         let all = listed.len();

@@ -13,7 +13,7 @@ use std::sync::Once;
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
 
-use oncelog_cluster::backend::{Listed, Objects, Outage, Unavailable};
+use oncelog_cluster::backend::{BucketObjects, ListedObject, Outage, Unavailable};
 
 use super::check_name;
 
@@ -70,7 +70,7 @@ fn entries(directory: &Path) -> io::Result<Vec<(String, fs::DirEntry)>> {
     Ok(found)
 }
 
-type Visit<'a> = &'a mut dyn FnMut(Listed) -> ControlFlow<()>;
+type Visit<'a> = &'a mut dyn FnMut(ListedObject) -> ControlFlow<()>;
 
 /// Returns the device and the inode of a directory, or `None` if there is none.
 fn identity(directory: &Path) -> io::Result<Option<(u64, u64)>> {
@@ -92,7 +92,7 @@ fn walk(directory: &Path, prefix: &str, visit: Visit<'_>) -> io::Result<ControlF
     for (name, entry) in entries(directory)? {
         let flow = match if_present(entry.metadata())? {
             Some(found) if found.is_dir() => walk_if_open(&entry.path(), &format!("{prefix}{name}/"), visit)?,
-            Some(found) => visit(Listed { name: format!("{prefix}{name}"), bytes: found.len() }),
+            Some(found) => visit(ListedObject { name: format!("{prefix}{name}"), bytes: found.len() }),
             None => ControlFlow::Continue(()),
         };
         if flow.is_break() {
@@ -109,13 +109,13 @@ fn walk(directory: &Path, prefix: &str, visit: Visit<'_>) -> io::Result<ControlF
 /// of its neighbors nor passes for empty.
 fn walk_if_open(directory: &Path, prefix: &str, visit: Visit<'_>) -> io::Result<ControlFlow<()>> {
     match walk(directory, prefix, visit) {
-        Err(error) if is_closed(&error) => Ok(visit(Listed { name: prefix.to_owned(), bytes: 0 })),
+        Err(error) if is_closed(&error) => Ok(visit(ListedObject { name: prefix.to_owned(), bytes: 0 })),
         walked => walked,
     }
 }
 
 /// Lists a part of a directory, which may have millions of files. See [`walk`] for what can happen meanwhile.
-fn first_files(directory: &Path, after: &str, most: usize) -> io::Result<Vec<Listed>> {
+fn first_files(directory: &Path, after: &str, most: usize) -> io::Result<Vec<ListedObject>> {
     let Some(before) = identity(directory)? else { return Ok(Vec::new()) };
     let mut first = BinaryHeap::new();
     for entry in fs::read_dir(directory)? {
@@ -128,7 +128,7 @@ fn first_files(directory: &Path, after: &str, most: usize) -> io::Result<Vec<Lis
     let mut listed = Vec::new();
     for name in first.into_sorted_vec() {
         let found = followed(&directory.join(&name))?.filter(fs::Metadata::is_file);
-        listed.extend(found.map(|found| Listed { name, bytes: found.len() }));
+        listed.extend(found.map(|found| ListedObject { name, bytes: found.len() }));
     }
     if identity(directory)? != Some(before) {
         return Err(io::Error::other(MOVED));
@@ -217,7 +217,7 @@ impl Folder {
     }
 }
 
-impl Objects for Folder {
+impl BucketObjects for Folder {
     fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
         check_name(name)?;
         self.call("written", || self.write(name, &bytes))
@@ -228,7 +228,7 @@ impl Objects for Folder {
         self.call("read", || self.read(name, range))
     }
 
-    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+    fn list(&self, folder: &str) -> Result<Vec<ListedObject>, Unavailable> {
         check_name(folder)?;
         let mut listed = Vec::new();
         let mut keep = |object| {
@@ -244,7 +244,7 @@ impl Objects for Folder {
         Ok(listed)
     }
 
-    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<ListedObject>, Unavailable> {
         check_name(folder)?;
         self.call("listed", || first_files(&self.0.join(folder), after, most))
     }
@@ -314,7 +314,7 @@ mod tests {
     #[test]
     fn a_directory_that_cannot_be_listed_is_foreign_only_beside_a_cluster() {
         let root = tempfile::TempDir::new().unwrap();
-        let bucket: std::sync::Arc<dyn Objects> = std::sync::Arc::new(Folder(root.path().to_owned()));
+        let bucket: std::sync::Arc<dyn BucketObjects> = std::sync::Arc::new(Folder(root.path().to_owned()));
         fs::create_dir(root.path().join("exports")).unwrap();
         std::os::unix::fs::symlink("checkpoints", root.path().join("exports/checkpoints")).unwrap();
         let clusters = || oncelog_cluster::Bucket::clusters_among(&bucket, &bucket.folders().unwrap());

@@ -41,10 +41,10 @@ mod tests {
     use std::net::TcpListener;
     use std::sync::Arc;
 
-    use oncelog_cluster::backend::{Listed, Objects};
+    use oncelog_cluster::backend::{BucketObjects, ListedObject};
     use reqwest::Url;
 
-    use crate::bucket::{BucketPolicy, BucketSettings, Credentials, open};
+    use crate::bucket::{BucketPolicy, BucketSettings, S3KeySource, open};
 
     /// Lists one entry on each page, so that a page can have nothing but a foreign key.
     fn page(keys: &[String], query: &BTreeMap<String, String>, escapes_controls: bool) -> String {
@@ -77,7 +77,7 @@ mod tests {
     }
 
     /// Returns a bucket that can only be listed. As some versions of Ceph do, it denies access to a missing object.
-    fn bucket(prefix: &str, keys: Vec<String>, escapes_controls: bool) -> Arc<dyn Objects> {
+    fn bucket(prefix: &str, keys: Vec<String>, escapes_controls: bool) -> Arc<dyn BucketObjects> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let endpoint = format!("http://{}", listener.local_addr().unwrap());
         std::thread::spawn(move || {
@@ -99,7 +99,7 @@ mod tests {
             url: &format!("s3://name/{prefix}"),
             endpoint: Some(&endpoint),
             region: None,
-            credentials: Credentials::Keys,
+            credentials: S3KeySource::Keys,
             keys_file: None,
             policy: BucketPolicy::NONE,
             env: &env,
@@ -119,7 +119,7 @@ mod tests {
             }
             keys.extend(usual.map(|name| format!("id/data/{name}")));
             let bucket = bucket(prefix, keys.iter().map(|key| format!("{prefix}{key}")).collect(), escapes_controls);
-            let names = |listed: Vec<Listed>| Vec::from_iter(listed.into_iter().map(|object| object.name));
+            let names = |listed: Vec<ListedObject>| Vec::from_iter(listed.into_iter().map(|object| object.name));
             assert_eq!(bucket.folders().unwrap(), ["id"]);
             assert_eq!(names(bucket.list("id/data").unwrap()), ["0", "1 ", "2", "<Key>&</Contents>", "é/%2F"]);
             assert_eq!(names(bucket.list_after("id/data", "0", 2).unwrap()), ["1 ", "2"]);

@@ -12,7 +12,7 @@ mod transport;
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_cluster::backend::{Objects, Unavailable};
+use oncelog_cluster::backend::{BucketObjects, Unavailable};
 use oncelog_config::{BucketAddressing, BucketDeletes, BucketEncryption};
 
 pub struct BucketSettings<'a> {
@@ -20,7 +20,7 @@ pub struct BucketSettings<'a> {
     pub url: &'a str,
     pub endpoint: Option<&'a str>,
     pub region: Option<&'a str>,
-    pub credentials: Credentials,
+    pub credentials: S3KeySource,
     pub keys_file: Option<&'a Path>,
     pub policy: BucketPolicy<'a>,
     /// Looks up the `AWS_` variables, and those for a proxy.
@@ -51,7 +51,7 @@ impl BucketPolicy<'_> {
 
 /// Where the keys for S3 come from. There is no fallback from one source to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Credentials {
+pub enum S3KeySource {
     /// `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and optionally `AWS_SESSION_TOKEN`, as variables or in files.
     Keys,
     /// The token in `AWS_WEB_IDENTITY_TOKEN_FILE` is exchanged for keys of `AWS_ROLE_ARN`.
@@ -61,7 +61,7 @@ pub enum Credentials {
 }
 
 /// Checks the settings, without a request. Async code may open and drop a bucket, but not call it.
-pub fn open(settings: &BucketSettings<'_>) -> Result<Arc<dyn Objects>, String> {
+pub fn open(settings: &BucketSettings<'_>) -> Result<Arc<dyn BucketObjects>, String> {
     match settings.url.trim().split_once("://") {
         Some(("s3", location)) => Ok(Arc::new(settings::open_s3(location, settings)?)),
         Some(("file", path)) => Ok(Arc::new(folder::Folder::new(path)?)),
@@ -87,18 +87,18 @@ mod tests {
         let spaced = [("AWS_ACCESS_KEY_ID", "hunter2\nid"), keys[1]];
         let (local, url) = ("http://127.0.0.1:1", "s3://name/prefix");
         for (url, endpoint, region, credentials, variables, cause) in [
-            ("name", local, None, Credentials::Keys, &keys[..], "cluster.bucket must be a URL"),
-            ("file://folder", local, None, Credentials::Keys, &keys, "three slashes"),
-            ("s3://id:hunter2@name", local, None, Credentials::Keys, &keys, "cluster.bucket lacks a valid name"),
-            ("s3://name/a/../b", local, None, Credentials::Keys, &keys, "prefix in cluster.bucket"),
-            ("s3://name/a?key=hunter2", local, None, Credentials::Keys, &keys, "prefix in cluster.bucket"),
-            (url, "127.0.0.1:1", None, Credentials::Keys, &keys, "cluster.bucket_endpoint"),
-            (url, "http://id:hunter2@127.0.0.1:1", None, Credentials::Keys, &keys, "cluster.bucket_endpoint"),
-            (url, local, Some("eu west"), Credentials::Keys, &keys, "cluster.bucket_region"),
-            (url, local, None, Credentials::Keys, &[], "AWS_ACCESS_KEY_ID is not set"),
-            (url, local, None, Credentials::Keys, &keys[..1], "AWS_SECRET_ACCESS_KEY is not set"),
-            (url, local, None, Credentials::Keys, &spaced, "AWS_ACCESS_KEY_ID has"),
-            (url, local, None, Credentials::WebIdentity, &keys, "AWS_WEB_IDENTITY_TOKEN_FILE is not set"),
+            ("name", local, None, S3KeySource::Keys, &keys[..], "cluster.bucket must be a URL"),
+            ("file://folder", local, None, S3KeySource::Keys, &keys, "three slashes"),
+            ("s3://id:hunter2@name", local, None, S3KeySource::Keys, &keys, "cluster.bucket lacks a valid name"),
+            ("s3://name/a/../b", local, None, S3KeySource::Keys, &keys, "prefix in cluster.bucket"),
+            ("s3://name/a?key=hunter2", local, None, S3KeySource::Keys, &keys, "prefix in cluster.bucket"),
+            (url, "127.0.0.1:1", None, S3KeySource::Keys, &keys, "cluster.bucket_endpoint"),
+            (url, "http://id:hunter2@127.0.0.1:1", None, S3KeySource::Keys, &keys, "cluster.bucket_endpoint"),
+            (url, local, Some("eu west"), S3KeySource::Keys, &keys, "cluster.bucket_region"),
+            (url, local, None, S3KeySource::Keys, &[], "AWS_ACCESS_KEY_ID is not set"),
+            (url, local, None, S3KeySource::Keys, &keys[..1], "AWS_SECRET_ACCESS_KEY is not set"),
+            (url, local, None, S3KeySource::Keys, &spaced, "AWS_ACCESS_KEY_ID has"),
+            (url, local, None, S3KeySource::WebIdentity, &keys, "AWS_WEB_IDENTITY_TOKEN_FILE is not set"),
         ] {
             let env = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
             let (endpoint, policy) = (Some(endpoint), BucketPolicy::NONE);

@@ -12,7 +12,7 @@ use object_store::path::Path;
 use object_store::{GetOptions, ObjectStore, ObjectStoreExt};
 use tokio::runtime::{Builder, Handle, Runtime};
 
-use oncelog_cluster::backend::{Listed, Objects, Outage, Unavailable};
+use oncelog_cluster::backend::{BucketObjects, ListedObject, Outage, Unavailable};
 
 use super::check_name;
 use super::failure::Failure;
@@ -139,7 +139,7 @@ fn below<'a>(folder: &Path, path: &'a Path) -> Option<&'a str> {
     check_name(name).is_ok().then_some(name)
 }
 
-impl Objects for S3 {
+impl BucketObjects for S3 {
     fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
         let path = self.path(name)?;
         let stored = self.call("write objects", async { Ok(self.store.put(&path, bytes.into()).await?) })?;
@@ -153,21 +153,21 @@ impl Objects for S3 {
         self.call("read and list objects", self.read(&path, range))
     }
 
-    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+    fn list(&self, folder: &str) -> Result<Vec<ListedObject>, Unavailable> {
         let folder = self.path(folder)?;
         self.call("list objects", async {
             let mut found = self.store.list(Some(&folder));
             let mut listed = Vec::new();
             while let Some(object) = found.try_next().await? {
                 let name = below(&folder, &object.location);
-                listed.extend(name.map(|name| Listed { name: name.to_owned(), bytes: object.size }));
+                listed.extend(name.map(|name| ListedObject { name: name.to_owned(), bytes: object.size }));
             }
             listed.sort_unstable_by(|a, b| a.name.cmp(&b.name));
             Ok(listed)
         })
     }
 
-    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<ListedObject>, Unavailable> {
         let after = self.path(&format!("{folder}/{after}"))?;
         let folder = self.path(folder)?;
         self.call("list objects", async {
@@ -178,7 +178,7 @@ impl Objects for S3 {
             {
                 // A server may not know where to begin.
                 let name = below(&folder, &object.location).filter(|_| object.location.as_ref() > after.as_ref());
-                listed.extend(name.map(|name| Listed { name: name.to_owned(), bytes: object.size }));
+                listed.extend(name.map(|name| ListedObject { name: name.to_owned(), bytes: object.size }));
             }
             listed.sort_unstable_by(|a, b| a.name.cmp(&b.name));
             Ok(listed)

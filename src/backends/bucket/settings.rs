@@ -10,14 +10,14 @@ use object_store::{BackoffConfig, RetryConfig};
 use reqwest::{NoProxy, Proxy, Url};
 use rustls::ClientConfig;
 
-use oncelog_auth::tls::{Trust, client_config, trusting_nobody};
+use oncelog_auth::tls::{ServerTrust, client_config, trusting_nobody};
 use oncelog_config::{BucketAddressing, BucketDeletes, BucketEncryption};
 
 use super::keys::{ID, KeyFiles, RenewedKeys, SECRET, TOKEN, Token, check_key};
 use super::role_keys::RoleKeys;
 use super::s3::{Keys, S3};
 use super::transport::Transport;
-use super::{BucketPolicy, BucketSettings, Credentials};
+use super::{BucketPolicy, BucketSettings, S3KeySource};
 use crate::files;
 
 /// A retry begins only this soon after the first try, so that a call to a bucket that is away ends after about ten seconds.
@@ -43,7 +43,7 @@ pub(super) fn open_s3(location: &str, settings: &BucketSettings<'_>) -> Result<S
     let endpoint = given(settings, settings.endpoint, ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]);
     let endpoint = endpoint.map(|url| base_url(&url, "cluster.bucket_endpoint")).transpose()?;
     let is_plain = endpoint.as_ref().is_some_and(|url| url.starts_with("http://"));
-    let uses_https = !is_plain || settings.credentials == Credentials::WebIdentity;
+    let uses_https = !is_plain || settings.credentials == S3KeySource::WebIdentity;
     let proxy = if uses_https { proxy(settings)? } else { None };
     let detour = if proxy.is_some() && !is_plain { " (through HTTPS_PROXY, unless NO_PROXY lists it)" } else { "" };
     let transport = Transport::new(tls_config(settings, uses_https)?, proxy)?;
@@ -168,7 +168,7 @@ fn key_files(settings: &BucketSettings<'_>) -> Result<Option<KeyFiles>, String> 
 
 fn with_keys(builder: AmazonS3Builder, settings: &BucketSettings<'_>) -> Result<(AmazonS3Builder, Keys), String> {
     let service = match settings.credentials {
-        Credentials::Keys => match key_files(settings)? {
+        S3KeySource::Keys => match key_files(settings)? {
             Some(files) => {
                 let keys = RenewedKeys::new(files).map_err(|why| format!("the keys for the bucket: {why}"))?;
                 let keys = Arc::new(keys);
@@ -176,11 +176,11 @@ fn with_keys(builder: AmazonS3Builder, settings: &BucketSettings<'_>) -> Result<
             }
             None => return Ok((with_variables(builder, settings)?, Keys::Fixed)),
         },
-        Credentials::WebIdentity | Credentials::Instance if settings.keys_file.is_some() => {
+        S3KeySource::WebIdentity | S3KeySource::Instance if settings.keys_file.is_some() => {
             return Err("cluster.bucket_keys_file needs cluster.bucket_credentials = keys".to_owned());
         }
-        Credentials::WebIdentity => "token service",
-        Credentials::Instance => "metadata service",
+        S3KeySource::WebIdentity => "token service",
+        S3KeySource::Instance => "metadata service",
     };
     // The library hands out its client for the service only as a part of a store.
     let store = with_variables(builder.clone(), settings)?.build().map_err(|_| MISMATCH)?;
@@ -191,15 +191,15 @@ fn with_keys(builder: AmazonS3Builder, settings: &BucketSettings<'_>) -> Result<
 /// The library asks the machine's metadata address if it is given no other source, or an incomplete one.
 fn with_variables(mut builder: AmazonS3Builder, settings: &BucketSettings<'_>) -> Result<AmazonS3Builder, String> {
     let (mode, required, optional): (_, &[_], &[_]) = match settings.credentials {
-        Credentials::Keys => {
+        S3KeySource::Keys => {
             ("keys", &[(ID, Key::AccessKeyId), (SECRET, Key::SecretAccessKey)], &[(TOKEN, Key::Token)])
         }
-        Credentials::WebIdentity => (
+        S3KeySource::WebIdentity => (
             "web-identity",
             &[("AWS_WEB_IDENTITY_TOKEN_FILE", Key::WebIdentityTokenFile), ("AWS_ROLE_ARN", Key::RoleArn)],
             &[("AWS_ROLE_SESSION_NAME", Key::RoleSessionName), ("AWS_ENDPOINT_URL_STS", Key::StsEndpoint)],
         ),
-        Credentials::Instance => (
+        S3KeySource::Instance => (
             "instance",
             &[],
             &[
@@ -214,7 +214,7 @@ fn with_variables(mut builder: AmazonS3Builder, settings: &BucketSettings<'_>) -
     if let Some((name, _)) = required.iter().find(|(name, _)| !is_set(name)) {
         return Err(format!("{name} is not set, but cluster.bucket_credentials is {mode}, which needs it"));
     }
-    if settings.credentials == Credentials::Instance && is_set(CONTAINER_URI) && !is_set(CONTAINER_TOKEN_FILE) {
+    if settings.credentials == S3KeySource::Instance && is_set(CONTAINER_URI) && !is_set(CONTAINER_TOKEN_FILE) {
         if is_set(CONTAINER_TOKEN) {
             return Err(format!("{CONTAINER_TOKEN} is not supported: name a file with it in {CONTAINER_TOKEN_FILE}"));
         }
@@ -245,10 +245,11 @@ fn proxy(settings: &BucketSettings<'_>) -> Result<Option<Proxy>, String> {
 fn tls_config(settings: &BucketSettings<'_>, is_used: bool) -> Result<ClientConfig, String> {
     let config = match variable(settings, "AWS_CA_BUNDLE") {
         _ if !is_used => trusting_nobody(),
-        Some(file) => {
-            client_config(&Trust::file(Some(FilePath::new(&file))), None).map_err(|why| format!("AWS_CA_BUNDLE: {why}"))
+        Some(file) => client_config(&ServerTrust::file(Some(FilePath::new(&file))), None)
+            .map_err(|why| format!("AWS_CA_BUNDLE: {why}")),
+        None => {
+            client_config(&ServerTrust::System, None).map_err(|why| format!("{why} for the bucket in AWS_CA_BUNDLE"))
         }
-        None => client_config(&Trust::System, None).map_err(|why| format!("{why} for the bucket in AWS_CA_BUNDLE")),
     };
     config.map(Arc::unwrap_or_clone)
 }

@@ -8,7 +8,7 @@ use tokio_postgres::Config;
 use tokio_postgres::config::ChannelBinding;
 
 use super::parameters::{EXAMPLE, Parameters};
-use super::source::Given;
+use super::source::GivenSettings;
 use super::tls::Tls;
 use crate::files;
 
@@ -57,7 +57,7 @@ impl Host {
         }
     }
 
-    fn all(given: &Given<'_>) -> Result<Vec<Self>, String> {
+    fn all(given: &GivenSettings<'_>) -> Result<Vec<Self>, String> {
         let list = |name| given.get(name).map_or_else(Vec::new, |list| list.split(',').collect::<Vec<_>>());
         let [names, ips, ports] = ["host", "hostaddr", "port"].map(list);
         let count = names.len().max(ips.len()).max(1);
@@ -84,7 +84,7 @@ impl fmt::Display for Host {
 }
 
 impl Address {
-    pub(super) fn new(given: &Given<'_>) -> Result<Self, String> {
+    pub(super) fn new(given: &GivenSettings<'_>) -> Result<Self, String> {
         let hosts = Host::all(given)?;
         let user = given.get("user").ok_or_else(|| format!("cluster.database names no user: write it as {EXAMPLE}"))?;
         let mut login = Config::new();
@@ -154,7 +154,7 @@ fn password_in(line: &str, wanted: [&str; 4]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Database;
+    use super::super::PostgresDatabase;
     use super::*;
 
     #[test]
@@ -170,7 +170,7 @@ mod tests {
             (r"host=::1,b port=1,2 user = u password='a \'b\\'", "[::1]:1,b:2/u", r"a 'b\"),
             (r"hostaddr=10.0.0.1 user=u password=a\ b dbname=log", "10.0.0.1:5432/log", "a b"),
         ] {
-            let database = Database::new(text, None).unwrap();
+            let database = PostgresDatabase::new(text, None).unwrap();
             assert_eq!(database.describe(), described);
             assert_eq!(database.source.last().login.get_password(), Some(password.as_bytes()), "{text}");
         }
@@ -199,7 +199,7 @@ mod tests {
             ("postgres://u@db/log?gssencmode=hunter2", "gssencmode"),
             ("postgres://u:hunter2@a,b/log?port=1,2,3", "one for each host"),
         ] {
-            let said = Database::new(text, None).unwrap_err();
+            let said = PostgresDatabase::new(text, None).unwrap_err();
             assert!(said.contains(cause) && said.contains("cluster.database") && !said.contains("hunter"), "{said}");
         }
     }

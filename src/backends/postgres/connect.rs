@@ -16,7 +16,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use oncelog_cluster::backend::Unavailable;
 
-use super::Database;
+use super::PostgresDatabase;
 use super::address::{Address, Host};
 use super::failure::Failure;
 use super::primary::{self, Wanted};
@@ -31,7 +31,7 @@ const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 const CHECK_PAUSE: Duration = Duration::from_secs(2);
 
 pub(super) struct Connector {
-    pub(super) database: Database,
+    pub(super) database: PostgresDatabase,
     connection: Option<Connection>,
     /// When the server was last checked, or connected to.
     checked_at: Option<Instant>,
@@ -40,7 +40,7 @@ pub(super) struct Connector {
 }
 
 impl Connector {
-    pub(super) fn new(database: Database) -> Self {
+    pub(super) fn new(database: PostgresDatabase) -> Self {
         Self { database, connection: None, checked_at: None, compared_at: None, runtime: None }
     }
 

@@ -9,7 +9,10 @@ use bytes::{Bytes, BytesMut};
 use futures_util::TryStreamExt;
 use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
 
-use oncelog_cluster::backend::{Bounds, Halt, Identity, Member, Position, Roster, Row, SharedJournal, Unavailable};
+use oncelog_cluster::backend::{
+    ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, MemberRoster, RosterRow, SharedJournal,
+    Unavailable,
+};
 
 use super::connect::Connector;
 use super::failure::Failure;
@@ -32,13 +35,13 @@ impl Journal {
         self.0.call(Wanted::Writable, work)
     }
 
-    fn install(&mut self, id: &str, first: &Row, existing: Existing) -> Result<(), Unavailable> {
+    fn install(&mut self, id: &str, first: &FrameRow, existing: Existing) -> Result<(), Unavailable> {
         self.call(async |session| session.commit_message(&sql::create(id, first, existing)).await.map(drop))
     }
 }
 
-fn position(row: &tokio_postgres::Row) -> Result<Position, Failure> {
-    Ok(Position { number: row.try_get(0)?, writer: row.try_get(1)?, lap: row.try_get(2)? })
+fn position(row: &tokio_postgres::Row) -> Result<FramePosition, Failure> {
+    Ok(FramePosition { number: row.try_get(0)?, writer: row.try_get(1)?, lap: row.try_get(2)? })
 }
 
 /// The copy keeps a small body from holding on to the connection's whole buffer.
@@ -51,20 +54,20 @@ impl SharedJournal for Journal {
         self.0.compare_hosts();
     }
 
-    fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {
+    fn identity(&mut self) -> Result<Option<ClusterIdentity>, Unavailable> {
         self.call(Session::identity)
     }
 
-    fn create(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+    fn create(&mut self, id: &str, first: &FrameRow) -> Result<(), Unavailable> {
         self.0.database.admit_new_cluster()?;
         self.install(id, first, Existing::Keep)
     }
 
-    fn recreate(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+    fn recreate(&mut self, id: &str, first: &FrameRow) -> Result<(), Unavailable> {
         self.install(id, first, Existing::Replace)
     }
 
-    fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
+    fn append(&mut self, after: FramePosition, row: &FrameRow) -> Result<bool, Unavailable> {
         debug_assert_eq!(row.at.number, after.number + 1, "the database numbers a frame after its predecessor");
         if row.at.writer != after.writer {
             self.0.compare_hosts();
@@ -77,33 +80,33 @@ impl SharedJournal for Journal {
         })
     }
 
-    fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
+    fn read(&mut self, after: FramePosition) -> Result<Vec<FrameRow>, Unavailable> {
         self.0.note_frame(after.number);
         self.call(async |session| {
             let statement = session.statement(Query::Read(Table::of_lap(after.lap))).await?;
             let mut found = pin!(session.client.query_raw(&statement, [after.number]).await?);
             let mut rows = Vec::new();
             while let Some(row) = found.try_next().await? {
-                rows.push(Row { at: position(&row)?, body: body(&row, 3)? });
+                rows.push(FrameRow { at: position(&row)?, body: body(&row, 3)? });
             }
             Ok(rows)
         })
     }
 
-    fn contains(&mut self, at: Position) -> Result<bool, Unavailable> {
+    fn contains(&mut self, at: FramePosition) -> Result<bool, Unavailable> {
         self.call(async |session| Ok(session.one(Query::Contains, &[&at.number, &at.writer]).await?.try_get(0)?))
     }
 
-    fn bounds(&mut self) -> Result<Bounds, Unavailable> {
+    fn bounds(&mut self) -> Result<JournalBounds, Unavailable> {
         self.call(async |session| {
             let ends = session.rows(Query::Bounds, &[]).await?;
             let (first, last) = ends.first().zip(ends.last()).ok_or(Failure::NoCluster)?;
             let bytes = first.try_get::<_, i64>(3)?.unsigned_abs();
-            Ok(Bounds { first: position(first)?, last: position(last)?, bytes })
+            Ok(JournalBounds { first: position(first)?, last: position(last)?, bytes })
         })
     }
 
-    fn trim(&mut self, at: Position) -> Result<bool, Unavailable> {
+    fn trim(&mut self, at: FramePosition) -> Result<bool, Unavailable> {
         let message = sql::trim(at);
         self.call(async |session| {
             for _ in 0..TRIM_TRIES {
@@ -116,7 +119,7 @@ impl SharedJournal for Journal {
         })
     }
 
-    fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable> {
+    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<MemberRoster, Unavailable> {
         self.0.check_server()?;
         self.call(async |session| {
             if let Some(me) = me {
@@ -129,12 +132,12 @@ impl SharedJournal for Journal {
                 // Without members, the join leaves one row with the cluster's columns alone.
                 let Some(node) = row.try_get(2)? else { continue };
                 let list = if row.try_get(5)? { &mut members } else { &mut absent };
-                list.push(Member { node, writer: row.try_get(3)?, body: body(row, 4)? });
+                list.push(RosterRow { node, writer: row.try_get(3)?, body: body(row, 4)? });
             }
             let cluster = rows.first().ok_or(Failure::NoCluster)?;
-            let halted = cluster.try_get::<_, Option<String>>(0)?.map(Halt::from_reason);
+            let halted = cluster.try_get::<_, Option<String>>(0)?.map(HaltReason::from_reason);
             let timeline = Box::pin(session.timeline()).await?;
-            Ok(Roster { members, absent, halted, has_synchronous_standby: cluster.try_get(1)?, timeline })
+            Ok(MemberRoster { members, absent, halted, has_synchronous_standby: cluster.try_get(1)?, timeline })
         })
     }
 
@@ -149,7 +152,7 @@ impl SharedJournal for Journal {
         })
     }
 
-    fn halt(&mut self, halt: &Halt) -> Result<(), Unavailable> {
+    fn halt(&mut self, halt: &HaltReason) -> Result<(), Unavailable> {
         // PostgreSQL's text cannot hold this character, and a halt must not fail over its wording.
         let reason = halt.reason().replace('\0', " ");
         self.call(async |session| match session.commit(Query::Halt, &[&reason]).await? {

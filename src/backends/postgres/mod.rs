@@ -21,29 +21,29 @@ use std::sync::Arc;
 use connect::Connector;
 use journal::Journal;
 use primary::{Chosen, Wanted};
-use source::Source;
+use source::SettingsSource;
 pub use source::{ConnectionString, DatabaseSettings};
 use sql::Query;
 use warnings::Warnings;
 
-use oncelog_cluster::backend::{SharedJournal, Timeline, Unavailable};
+use oncelog_cluster::backend::{DatabaseTimeline, SharedJournal, Unavailable};
 use oncelog_cluster::findings::{DatabaseNeeds, ServerFacts};
 
 /// Where the database is, and how to sign in. It holds no connection.
 #[derive(Clone)]
-pub struct Database {
-    source: Arc<Source>,
+pub struct PostgresDatabase {
+    source: Arc<SettingsSource>,
     chosen: Arc<Chosen>,
     warnings: Arc<Warnings>,
     /// What the server must have before a cluster is created in it.
     needs: Option<DatabaseNeeds>,
 }
 
-impl Database {
+impl PostgresDatabase {
     /// Checks the settings and their files, without connecting.
     pub fn open(settings: &DatabaseSettings<'_>) -> Result<Self, String> {
         Ok(Self {
-            source: Arc::new(Source::new(settings)?),
+            source: Arc::new(SettingsSource::new(settings)?),
             chosen: Arc::default(),
             warnings: Arc::default(),
             needs: None,
@@ -90,7 +90,7 @@ impl Database {
     }
 
     /// Asks the primary, which need not hold a cluster yet. It blocks.
-    pub fn timeline(&self) -> Result<Timeline, Unavailable> {
+    pub fn timeline(&self) -> Result<DatabaseTimeline, Unavailable> {
         Connector::new(self.clone()).call(Wanted::Writable, async |session| session.timeline().await)
     }
 
@@ -126,7 +126,7 @@ impl Database {
     }
 }
 
-impl fmt::Debug for Database {
+impl fmt::Debug for PostgresDatabase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Database").field(&self.describe()).finish()
     }

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 
 use oncelog_cluster::backend::{Outage, Unavailable};
 
-use super::Database;
+use super::PostgresDatabase;
 use super::address::{Address, Host};
 use super::connect::{keeps_sessions, open, set_up};
 use super::failure::Failure;
@@ -125,7 +125,7 @@ async fn progress(session: &mut Session) -> Result<Progress, Failure> {
 }
 
 /// The test comes before any setting, which a pooler would pass on to its other clients.
-async fn open_session(database: &Database, address: &Address, host: &Host) -> Result<Connection, Failure> {
+async fn open_session(database: &PostgresDatabase, address: &Address, host: &Host) -> Result<Connection, Failure> {
     let mut connection = open(address, host, &database.warnings).await?;
     if *database.chosen.pooling.lock() != Pooling::Sessions {
         let mut second = open(address, host, &database.warnings).await?;
@@ -137,7 +137,7 @@ async fn open_session(database: &Database, address: &Address, host: &Host) -> Re
     Ok(connection)
 }
 
-async fn ask(database: &Database, address: &Address, host: &Host) -> Answer {
+async fn ask(database: &PostgresDatabase, address: &Address, host: &Host) -> Answer {
     match open_session(database, address, host).await {
         Err(failure) => Answer::Failed(failure),
         Ok(mut connection) => match connection.run(set_up).await {
@@ -150,7 +150,7 @@ async fn ask(database: &Database, address: &Address, host: &Host) -> Answer {
 
 /// Asks all hosts side by side, and returns the answers in the order of the URL. A silent host is waited for only while
 /// no server can commit.
-async fn ask_all<'a>(database: &Database, address: &'a Address) -> Vec<(&'a Host, Answer)> {
+async fn ask_all<'a>(database: &PostgresDatabase, address: &'a Address) -> Vec<(&'a Host, Answer)> {
     let numbered = async |(index, host)| (index, host, ask(database, address, host).await);
     let mut pending: FuturesUnordered<_> = address.hosts.iter().enumerate().map(numbered).collect();
     let mut answers = Vec::new();
@@ -174,7 +174,7 @@ async fn ask_all<'a>(database: &Database, address: &'a Address) -> Vec<(&'a Host
     answers.into_iter().map(|(_, host, answer)| (host, answer)).collect()
 }
 
-pub(super) async fn find(database: &Database, wanted: Wanted) -> Result<Connection, Unavailable> {
+pub(super) async fn find(database: &PostgresDatabase, wanted: Wanted) -> Result<Connection, Unavailable> {
     let address = &*database.source.current();
     let chosen = &database.chosen;
     let answers = ask_all(database, address).await;

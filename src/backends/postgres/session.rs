@@ -15,7 +15,7 @@ use tokio_postgres::error::{DbError, SqlState};
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{AsyncMessage, Client, Row, SimpleQueryMessage, SimpleQueryRow, Statement};
 
-use oncelog_cluster::backend::{Halt, Identity, Timeline};
+use oncelog_cluster::backend::{ClusterIdentity, DatabaseTimeline, HaltReason};
 
 use super::failure::Failure;
 use super::sql::{Query, SCHEMA_VERSION};
@@ -45,7 +45,7 @@ pub(super) struct Session {
     /// The text of a warning that puts the running commit in doubt.
     pub(super) doubt: Arc<Mutex<Option<String>>>,
     /// That of a primary never changes, so it is asked for once.
-    pub(super) timeline: Option<Timeline>,
+    pub(super) timeline: Option<DatabaseTimeline>,
 }
 
 pub(super) struct Server {
@@ -149,13 +149,13 @@ impl Session {
         self.doubt.lock().take().map_or(Ok(answer), |warning| Err(Failure::Unconfirmed(warning)))
     }
 
-    pub(super) async fn timeline(&mut self) -> Result<Timeline, Failure> {
+    pub(super) async fn timeline(&mut self) -> Result<DatabaseTimeline, Failure> {
         if let Some(known) = self.timeline {
             return Ok(known);
         }
         let system = self.number_if_told(Query::System).await?;
         let number = self.number_if_told(Query::Timeline).await?;
-        Ok(*self.timeline.insert(Timeline { system, number }))
+        Ok(*self.timeline.insert(DatabaseTimeline { system, number }))
     }
 
     /// A service may withhold a function, and one with its own storage may have no WAL files to name. That gives 0.
@@ -170,15 +170,15 @@ impl Session {
     }
 
     /// Asks for the table first, so that an empty database does not fill the server's log with errors.
-    pub(super) async fn identity(&mut self) -> Result<Option<Identity>, Failure> {
+    pub(super) async fn identity(&mut self) -> Result<Option<ClusterIdentity>, Failure> {
         if !self.one(Query::HasSchema, &[]).await?.try_get::<_, bool>(0)? {
             return Ok(None);
         }
         let Some(row) = self.rows(Query::Identity, &[]).await?.pop() else { return Ok(None) };
         match row.try_get(0)? {
             SCHEMA_VERSION => {
-                let halted = row.try_get::<_, Option<String>>(2)?.map(Halt::from_reason);
-                Ok(Some(Identity { id: row.try_get(1)?, halted }))
+                let halted = row.try_get::<_, Option<String>>(2)?.map(HaltReason::from_reason);
+                Ok(Some(ClusterIdentity { id: row.try_get(1)?, halted }))
             }
             version => Err(Failure::UnknownSchema(version)),
         }

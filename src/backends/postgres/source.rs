@@ -26,7 +26,7 @@ pub enum ConnectionString {
 }
 
 /// All that the user has given, at one moment.
-pub(super) struct Given<'a> {
+pub(super) struct GivenSettings<'a> {
     pub(super) string: &'a Parameters,
     pub(super) variables: &'a Parameters,
     pub(super) password: Option<&'a str>,
@@ -34,7 +34,7 @@ pub(super) struct Given<'a> {
     home: Option<&'a Path>,
 }
 
-impl Given<'_> {
+impl GivenSettings<'_> {
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.string.get(name).or(self.variables.get(name))
     }
@@ -65,7 +65,7 @@ impl Fixed {
         };
         let password = self.password_file.as_deref().map(files::line).transpose();
         let password = password.map_err(|why| format!("cluster.database_password_file: {why}"))?;
-        let given = Given {
+        let given = GivenSettings {
             string: &string,
             variables: &self.variables,
             password: password.as_deref(),
@@ -76,14 +76,14 @@ impl Fixed {
     }
 }
 
-pub(super) struct Source {
+pub(super) struct SettingsSource {
     fixed: Fixed,
     last: Mutex<Arc<Address>>,
     /// A sentence for each variable that has no effect.
     pub(super) ignored: Vec<String>,
 }
 
-impl Source {
+impl SettingsSource {
     pub(super) fn new(settings: &DatabaseSettings<'_>) -> Result<Self, String> {
         let (variables, ignored) = Parameters::of_variables(settings.env);
         let fixed = Fixed {

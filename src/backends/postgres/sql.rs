@@ -4,7 +4,7 @@
 
 use tokio_postgres::types::Type;
 
-use oncelog_cluster::backend::{MEMBER_MS, Position, READ_BYTES, Row};
+use oncelog_cluster::backend::{FramePosition, FrameRow, MEMBER_MS, READ_BYTES};
 
 pub(super) const SCHEMA_VERSION: i32 = 1;
 pub(super) const OLDEST_SERVER: u32 = 14;
@@ -198,7 +198,7 @@ fn bounds() -> String {
 ///
 /// It never waits for a lock, because appends would wait for it. The check before the exclusive lock keeps a stale call
 /// away from a table in use, and the check after it decides. Laps never fall, so a table's last row has its highest.
-pub(super) fn trim(at: Position) -> String {
+pub(super) fn trim(at: FramePosition) -> String {
     let table = Table::of_lap(at.lap).next();
     let may_trim = format!(
         "{} AND coalesce((SELECT lap < {} FROM {table} ORDER BY number DESC LIMIT 1), true)",
@@ -231,7 +231,7 @@ pub(super) enum Existing {
 }
 
 /// Returns a message that creates the cluster. An administrator may have created the schema for a role that cannot.
-pub(super) fn create(id: &str, first: &Row, existing: Existing) -> String {
+pub(super) fn create(id: &str, first: &FrameRow, existing: Existing) -> String {
     let journals = Table::ALL.map(|table| {
         format!(
             "CREATE TABLE {table} (number int8 PRIMARY KEY, writer int8 NOT NULL, lap int8 NOT NULL, body bytea NOT NULL)
@@ -239,7 +239,7 @@ pub(super) fn create(id: &str, first: &Row, existing: Existing) -> String {
             ALTER TABLE {table} ALTER body SET STORAGE EXTERNAL;"
         )
     });
-    let Position { number, writer, lap } = first.at;
+    let FramePosition { number, writer, lap } = first.at;
     let journals = journals.concat();
     let all = Table::ALL.map(|table| table.to_string()).join(", ");
     let id = bytea(id.as_bytes());

@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use rustls::ClientConfig;
 
-use oncelog_auth::tls::{Trust, client_config};
-use oncelog_config::{KeyPairFiles, Secret, Source, Store};
+use oncelog_auth::tls::{ServerTrust, client_config};
+use oncelog_config::{KeyPairFiles, KeyStore, PemSource, Secret};
 
-use super::source::Given;
+use super::source::GivenSettings;
 
 /// The name of the protocol in ALPN, without which a server refuses a direct handshake.
 const PROTOCOL: &[u8] = b"postgresql";
@@ -49,7 +49,7 @@ struct OwnCertificate {
     password: Option<Secret>,
 }
 
-fn mode(given: &Given<'_>) -> Result<TlsMode, String> {
+fn mode(given: &GivenSettings<'_>) -> Result<TlsMode, String> {
     let is_demand = |mode: &&str| ["require", "verify-ca", "verify-full"].contains(mode);
     let needs_tls = given.ca_file.is_some() || given.get("sslrootcert") == Some("system");
     let mode = match given.string.get("sslmode").or(given.variables.get("sslmode").filter(is_demand)) {
@@ -75,7 +75,7 @@ fn mode(given: &Given<'_>) -> Result<TlsMode, String> {
 }
 
 /// Anybody can get a certificate from a public CA, so with those `verify-ca` checks the name too.
-fn ca(given: &Given<'_>) -> Result<Option<Ca>, String> {
+fn ca(given: &GivenSettings<'_>) -> Result<Option<Ca>, String> {
     let checks_name = given.string.get("sslmode") != Some("verify-ca");
     let (file, setting) = match (given.ca_file, given.string.get("sslrootcert")) {
         (Some(_), Some(_)) => {
@@ -91,7 +91,7 @@ fn ca(given: &Given<'_>) -> Result<Option<Ca>, String> {
 }
 
 /// As in libpq, a certificate that does not exist is not presented.
-fn own_certificate(given: &Given<'_>) -> Result<Option<OwnCertificate>, String> {
+fn own_certificate(given: &GivenSettings<'_>) -> Result<Option<OwnCertificate>, String> {
     let cert = given.file("sslcert", ".postgresql/postgresql.crt");
     let Some(cert) = cert.filter(|cert| cert.exists() && given.get("sslcertmode") != Some("disable")) else {
         return Ok(None);
@@ -102,7 +102,7 @@ fn own_certificate(given: &Given<'_>) -> Result<Option<OwnCertificate>, String> 
 }
 
 impl Tls {
-    pub(super) fn new(given: &Given<'_>) -> Result<Self, String> {
+    pub(super) fn new(given: &GivenSettings<'_>) -> Result<Self, String> {
         let sends_name = given.get("sslsni") != Some("0");
         Ok(Self { mode: mode(given)?, ca: ca(given)?, own: own_certificate(given)?, sends_name })
     }
@@ -115,18 +115,18 @@ impl Tls {
     /// Reads the files for each connection, so that renewed ones take effect without a restart.
     pub(super) fn config(&self) -> Result<ClientConfig, String> {
         let trust = match &self.ca {
-            None => Trust::System,
-            Some(Ca { file, checks_name: true, .. }) => Trust::Store(Store::file(file)),
-            Some(Ca { file, checks_name: false, .. }) => Trust::StoreWithAnyName(Store::file(file)),
+            None => ServerTrust::System,
+            Some(Ca { file, checks_name: true, .. }) => ServerTrust::Store(KeyStore::file(file)),
+            Some(Ca { file, checks_name: false, .. }) => ServerTrust::StoreWithAnyName(KeyStore::file(file)),
         };
         let mut config = client_config(&trust, None).map_err(|why| match &self.ca {
             None => format!("{why} in cluster.database_ca_file"),
             Some(ca) => format!("{}: {why}", ca.setting),
         })?;
         if let Some(OwnCertificate { cert, key, password }) = &self.own {
-            let password = password.clone().map(Source::Text);
-            let key = Store { password, password_setting: "sslpassword in cluster.database", ..Store::file(key) };
-            config = client_config(&trust, Some(&KeyPairFiles { cert: Store::file(cert), key }))
+            let password = password.clone().map(PemSource::Text);
+            let key = KeyStore { password, password_setting: "sslpassword in cluster.database", ..KeyStore::file(key) };
+            config = client_config(&trust, Some(&KeyPairFiles { cert: KeyStore::file(cert), key }))
                 .map_err(|why| format!("sslcert and sslkey of cluster.database: {why}"))?;
         }
         let mut config = Arc::unwrap_or_clone(config);

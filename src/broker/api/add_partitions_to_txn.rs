@@ -9,15 +9,15 @@ use smallvec::SmallVec;
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::{Catalog, Topic, is_internal};
-use oncelog_engine::txn::Addition;
-use oncelog_engine::txn::late::Fingerprint;
+use oncelog_engine::txn::TxnAddition;
+use oncelog_engine::txn::late::RequestFingerprint;
 use oncelog_engine::{PartitionId, Refusal};
 use oncelog_wire::transactions::AddPartitions;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult, undecodable};
 use super::late;
 use super::rights::Verdict;
-use super::service::Handled;
+use super::service::HandledRequest;
 use super::traces::TraceFact;
 
 /// The first version that lists several transactions (T-215).
@@ -35,7 +35,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     call.trace_partitions(request.partitions());
     let found = resolve_all(&ctx.broker.catalog(), request.partitions(), call.rights(ctx).topics(Operation::Write));
     let mut codes = Codes::new(ctx, call).in_transaction(Some(request.transactional_id));
-    Ok(Handled::of_body(match found {
+    Ok(HandledRequest::of_body(match found {
         Err(verdicts) => {
             let mut refused = request.partitions().zip(verdicts);
             request.response(call.version, || match refused.next() {
@@ -45,8 +45,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         }
         Ok(found) => {
             let id = call.transactional_id(request.transactional_id);
-            let addition = Addition::of_parts(found);
-            let prints = || vec![Fingerprint::of((call.api.key(), request.transactional_id), request.partitions())];
+            let addition = TxnAddition::of_parts(found);
+            let prints =
+                || vec![RequestFingerprint::of((call.api.key(), request.transactional_id), request.partitions())];
             let sender = late::sender(ctx, call, &prints);
             // The coordinator answers once, and that answer applies to every partition (T-212).
             let verdict = ctx.broker.add_to_txn(id, request.producer, addition, sender).await;

@@ -7,7 +7,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use oncelog_engine::Refusal;
 use oncelog_engine::access::Operation;
-use oncelog_engine::catalog::{CatalogError, Change, ChangeConfigs};
+use oncelog_engine::catalog::{CatalogError, ChangeConfigs, ConfigChange};
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::DENIED;
@@ -35,7 +35,7 @@ fn to_change(resource: &AlterConfigsResource) -> ChangeConfigs {
     ChangeConfigs {
         kind: resource.resource_type,
         name: resource.resource_name.to_string(),
-        change: Change::All(given.collect()),
+        change: ConfigChange::All(given.collect()),
     }
 }
 

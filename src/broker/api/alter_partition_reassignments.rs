@@ -7,7 +7,7 @@ use kafka_protocol::messages::alter_partition_reassignments_response::{
 use kafka_protocol::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse};
 
 use oncelog_engine::Refusal;
-use oncelog_engine::catalog::{Brokers, Reassignment, Topic};
+use oncelog_engine::catalog::{Reassignment, ReplicaBrokers, Topic};
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::nodes;
@@ -47,7 +47,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 fn check(
     topic: Option<&Topic>,
     partition: &ReassignablePartition,
-    brokers: &Brokers,
+    brokers: &ReplicaBrokers,
     may_change_factor: bool,
 ) -> Result<(i32, Vec<i32>), Refused> {
     let index = partition.partition_index;

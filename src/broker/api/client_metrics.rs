@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use oncelog_engine::Refusal;
 use oncelog_engine::batch::{RecordsError, decompress_whole};
-use oncelog_engine::client_metrics::{ClientInstance, Report};
+use oncelog_engine::client_metrics::{ClientInstance, MetricsReport};
 use oncelog_wire::otlp;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
@@ -84,7 +84,7 @@ async fn accept(ctx: &Ctx, call: &Call, request: PushTelemetryRequest) -> Result
     };
     let (payload, data_points) =
         ctx.broker.reader().codec_pool().work(read).await.unwrap_or(Err(Refusal::InvalidRecord))?;
-    ctx.broker.client_reports().insert(Report {
+    ctx.broker.client_reports().insert(MetricsReport {
         client: ClientInstance { client_id: client.client_id.chars().take(CLIENT_ID_CHARS).collect(), ..client },
         principal: principal.clone(),
         subscription_id: requested.subscription_id,

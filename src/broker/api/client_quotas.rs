@@ -6,7 +6,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use oncelog_engine::quota::{Entity, EntityFilter, QuotaChange, Rates};
+use oncelog_engine::quota::{EntityFilter, QuotaChange, QuotaEntity, QuotaRates};
 use oncelog_engine::{Refusal, SortedSet};
 
 use super::convert::text;
@@ -32,7 +32,7 @@ pub(super) fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a rate arrived as a double")]
-fn described(entity: &Entity, rates: Rates) -> describe_client_quotas_response::EntryData {
+fn described(entity: &QuotaEntity, rates: QuotaRates) -> describe_client_quotas_response::EntryData {
     use describe_client_quotas_response::{EntityData, EntryData, ValueData};
     let part = |(kind, name): (&str, Option<&str>)| {
         EntityData::default().with_entity_type(text(kind)).with_entity_name(name.map(text))

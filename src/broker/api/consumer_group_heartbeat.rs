@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use oncelog_engine::group::GroupType;
 use oncelog_engine::group::consumer::{HeartbeatReply, HeartbeatRequest, TopicParts};
-use oncelog_engine::group::epochs::Sender;
+use oncelog_engine::group::epochs::HeartbeatSender;
 use oncelog_engine::{GroupId, Refusal, TopicId, TopicName};
 
 use super::convert;
@@ -56,7 +56,7 @@ fn heartbeat(call: &Call, request: ConsumerGroupHeartbeatRequest) -> HeartbeatRe
     });
     let names = request.subscribed_topic_names;
     HeartbeatRequest {
-        sender: Sender {
+        sender: HeartbeatSender {
             member: convert::member(&request.member_id),
             epoch: request.member_epoch,
             instance: convert::instance(request.instance_id.as_ref()),

@@ -9,7 +9,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::{
-    ConfigEntry, ConfigValue, CreateTopic, Creator, Defaults, Replicas, TopicSettings, check_name,
+    ConfigEntry, ConfigValue, CreateTopic, TopicCreator, TopicDefaults, TopicReplicas, TopicSettings, check_name,
 };
 use oncelog_engine::{Refusal, SortedMap};
 use oncelog_runtime::messages::CreatedTopic;
@@ -34,8 +34,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let specs: Vec<CreateTopic> =
         requested.iter().map(|topic| spec(topic, &registered, request.validate_only)).collect();
     let given = if call.version >= SETTINGS_SINCE { given(&specs) } else { SortedMap::new() };
-    let replicas: SortedMap<String, Replicas> =
-        specs.iter().map(|spec| (spec.name.clone(), Replicas::requested(spec))).collect();
+    let replicas: SortedMap<String, TopicReplicas> =
+        specs.iter().map(|spec| (spec.name.clone(), TopicReplicas::requested(spec))).collect();
     let results =
         if specs.is_empty() { Ok(Vec::new()) } else { ctx.broker.create_topics(Some(&call.author()), specs).await };
     let results = match results {
@@ -101,7 +101,7 @@ fn spec(topic: &CreatableTopic, registered: &Arc<[i32]>, validate_only: bool) ->
             .map(|config| (config.name.to_string(), config.value.as_ref().map(ToString::to_string)))
             .collect(),
         validate_only,
-        by: Creator::Client,
+        by: TopicCreator::Client,
     }
 }
 
@@ -113,7 +113,11 @@ fn given(specs: &[CreateTopic]) -> SortedMap<String, RequestedConfigs> {
 }
 
 /// Builds the result for a created topic, with its settings (M-226, M-227).
-fn success(created: CreatedTopic, given: &[(String, Option<String>)], defaults: &Defaults) -> CreatableTopicResult {
+fn success(
+    created: CreatedTopic,
+    given: &[(String, Option<String>)],
+    defaults: &TopicDefaults,
+) -> CreatableTopicResult {
     let settings = TopicSettings::of(given, &defaults.levels).unwrap_or_default();
     let configs = settings.describe(None, defaults).into_iter().map(config).collect();
     bare(&created).with_num_partitions(created.partitions).with_configs(Some(configs))

@@ -11,35 +11,35 @@ use oncelog_runtime::reading::FetchReader;
 use parking_lot::Mutex;
 
 use oncelog_config::{Config, ListenerName};
-use oncelog_engine::activity::Activity;
+use oncelog_engine::activity::ClientActivity;
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::history::READER_CLIENT_ID;
 use oncelog_engine::{Refusal, SortedSet, TransactionalId};
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::ChangeAuthor;
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::reading::log_reads::Reserved;
+use oncelog_runtime::reading::log_reads::ReservedMemory;
 use oncelog_wire::fields::USUAL_RESPONSE_BYTES;
 use oncelog_wire::{Api, codes};
 
 use super::refusal_log::Subject;
 use super::reservation::Wait;
 use super::rights::RightsCache;
-use super::service::{Handled, Incoming, MAX_REMEMBERED_ID_BYTES, Peer};
-use super::traces::{Trace, TraceFact};
+use super::service::{ClientPeer, HandledRequest, IncomingRequest, MAX_REMEMBERED_ID_BYTES};
+use super::traces::{RequestTrace, TraceFact};
 
 /// The pause between the requests of a consumer for whose wait there is no memory.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What a handler returns. It ends early with `?` if its request cannot be decoded.
-pub(super) type HandlerResult = Result<Handled, Close>;
+pub(super) type HandlerResult = Result<HandledRequest, CloseConnection>;
 
 /// The reason why a request gets no response and its connection is closed.
 #[derive(Debug)]
-pub struct Close(pub(super) String);
+pub struct CloseConnection(pub(super) String);
 
-impl From<Close> for Handled {
-    fn from(Close(reason): Close) -> Self {
+impl From<CloseConnection> for HandledRequest {
+    fn from(CloseConnection(reason): CloseConnection) -> Self {
         Self::Close(reason.into())
     }
 }
@@ -70,14 +70,14 @@ impl Ctx {
         FetchCtx { reader: self.broker.reader(), config: &self.config }
     }
 
-    pub(super) async fn as_leader<T>(&self, answer: T) -> Result<T, Close> {
+    pub(super) async fn as_leader<T>(&self, answer: T) -> Result<T, CloseConnection> {
         as_leader(self.broker.reader(), answer).await
     }
 }
 
 /// Holds back an answer that a deposed leader could get wrong; see [`FetchReader::confirm_lead`].
-pub(super) async fn as_leader<T>(reader: &FetchReader, answer: T) -> Result<T, Close> {
-    if reader.confirm_lead().await { Ok(answer) } else { Err(Close("the broker is stopping".to_owned())) }
+pub(super) async fn as_leader<T>(reader: &FetchReader, answer: T) -> Result<T, CloseConnection> {
+    if reader.confirm_lead().await { Ok(answer) } else { Err(CloseConnection("the broker is stopping".to_owned())) }
 }
 
 /// One request that is being handled.
@@ -85,16 +85,16 @@ pub struct Call {
     pub api: Api,
     pub version: i16,
     pub client_id: Option<Arc<str>>,
-    pub peer: Arc<Peer>,
+    pub peer: Arc<ClientPeer>,
     /// The request body, which keeps the whole frame alive.
     body: Mutex<Bytes>,
-    trace: Option<Arc<dyn Trace>>,
+    trace: Option<Arc<dyn RequestTrace>>,
     pub(super) checked: RightsCache,
 }
 
 impl Call {
-    pub fn new(peer: &Arc<Peer>, request: Incoming) -> Self {
-        let Incoming { api, version, client_id, body, .. } = request;
+    pub fn new(peer: &Arc<ClientPeer>, request: IncomingRequest) -> Self {
+        let IncomingRequest { api, version, client_id, body, .. } = request;
         Self {
             api,
             version,
@@ -106,7 +106,7 @@ impl Call {
         }
     }
 
-    pub fn traced(self, trace: Arc<dyn Trace>) -> Self {
+    pub fn traced(self, trace: Arc<dyn RequestTrace>) -> Self {
         Self { trace: Some(trace), ..self }
     }
 
@@ -121,7 +121,7 @@ impl Call {
         self.trace(TraceFact::Group(group));
     }
 
-    pub(crate) fn trace_end(&self, handled: &Handled) {
+    pub(crate) fn trace_end(&self, handled: &HandledRequest) {
         if let Some(trace) = &self.trace {
             trace.responded(handled);
         }
@@ -150,8 +150,8 @@ impl Call {
         self.client_id.as_deref().is_some_and(|client_id| CLIENT_IDS.contains(&client_id))
     }
 
-    pub(super) fn author(&self) -> Author {
-        Author::new(self.peer.principal.clone(), self.peer.address)
+    pub(super) fn author(&self) -> ChangeAuthor {
+        ChangeAuthor::new(self.peer.principal.clone(), self.peer.address)
     }
 
     /// From now on, this client's commits are those of a consumer.
@@ -160,9 +160,9 @@ impl Call {
         self.peer.state.consumer.get_or_init(add);
     }
 
-    /// Notes a topic that the client writes or reads, with one of [`Activity`]'s methods. It reads no clock.
+    /// Notes a topic that the client writes or reads, with one of [`ClientActivity`]'s methods. It reads no clock.
     #[inline]
-    pub(super) fn note_topic(&self, reader: &FetchReader, topic: &Topic, note: fn(&mut Activity, &Topic, i64)) {
+    pub(super) fn note_topic(&self, reader: &FetchReader, topic: &Topic, note: fn(&mut ClientActivity, &Topic, i64)) {
         if let Some(listed) = self.peer.state.listed.get() {
             note(&mut listed.activity(), topic, reader.clock().latest_us() / 1_000);
         }
@@ -181,13 +181,13 @@ impl Call {
         self.peer.state.reservation.lock().upgrade().is_none_or(|reservation| reservation.begin_waiting(wait))
     }
 
-    /// Reserves a [fair share](oncelog_runtime::reading::log_reads::Reads::fair_share) of `wanted` bytes for records.
-    pub(super) async fn reserve_records(&self, reader: &FetchReader, wanted: usize) -> Reserved {
+    /// Reserves a [fair share](oncelog_runtime::reading::log_reads::ReadLimits::fair_share) of `wanted` bytes for records.
+    pub(super) async fn reserve_records(&self, reader: &FetchReader, wanted: usize) -> ReservedMemory {
         self.reserve_batch(reader, reader.reads().fair_share(wanted)).await
     }
 
     /// Reserves exactly `bytes` for records, and gives back the budgets first if that takes a wait.
-    pub(super) async fn reserve_batch(&self, reader: &FetchReader, bytes: usize) -> Reserved {
+    pub(super) async fn reserve_batch(&self, reader: &FetchReader, bytes: usize) -> ReservedMemory {
         if let Some(reserved) = reader.reads().try_reserve_exact(bytes) {
             return reserved;
         }
@@ -230,14 +230,14 @@ impl Call {
     }
 
     /// Decodes the body, which has passed the guard.
-    pub fn decode<M: Decodable>(&self) -> Result<M, Close> {
+    pub fn decode<M: Decodable>(&self) -> Result<M, CloseConnection> {
         M::decode(&mut self.body(), self.version).map_err(undecodable)
     }
 
     pub(super) fn encode<M: Encodable>(&self, message: &M) -> HandlerResult {
         let mut body = BytesMut::with_capacity(USUAL_RESPONSE_BYTES);
         message.encode(&mut body, self.version).map_err(|error| unencodable(&error))?;
-        Ok(Handled::of_body(body.into()))
+        Ok(HandledRequest::of_body(body.into()))
     }
 
     /// Returns the error code for a refusal in this API and version, without counting it.
@@ -246,12 +246,12 @@ impl Call {
     }
 }
 
-pub(super) fn undecodable(error: impl Display) -> Close {
-    Close(format!("cannot be decoded: {error}"))
+pub(super) fn undecodable(error: impl Display) -> CloseConnection {
+    CloseConnection(format!("cannot be decoded: {error}"))
 }
 
-pub(super) fn unencodable(error: &dyn Display) -> Close {
-    Close(format!("the response cannot be encoded: {error}"))
+pub(super) fn unencodable(error: &dyn Display) -> CloseConnection {
+    CloseConnection(format!("the response cannot be encoded: {error}"))
 }
 
 impl Ctx {

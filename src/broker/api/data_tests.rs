@@ -17,13 +17,13 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 use oncelog_clock::Clock;
 use oncelog_config::{Config, HostPort, ListenerName};
-use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
-use oncelog_engine::batch::{HEADER_BYTES, Header};
+use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::{BatchHeader, HEADER_BYTES};
 use oncelog_engine::catalog::CreateTopic;
-use oncelog_engine::txn::Addition;
-use oncelog_engine::txn::late::{Liveness, Opening};
+use oncelog_engine::txn::TxnAddition;
+use oncelog_engine::txn::late::{ConnectionLiveness, ConnectionOpening};
 use oncelog_engine::{Outcome, Producer, TransactionalId};
-use oncelog_server::{Dependencies, Running, start};
+use oncelog_server::{BrokerDependencies, RunningBroker, start};
 use oncelog_wire::Api;
 use oncelog_wire::error_codes::{
     FENCED_LEADER_EPOCH, FETCH_SESSION_ID_NOT_FOUND, INVALID_PRODUCER_ID_MAPPING, INVALID_RECORD, INVALID_REQUEST,
@@ -31,17 +31,17 @@ use oncelog_wire::error_codes::{
     UNKNOWN_TOPIC_OR_PARTITION, UNSUPPORTED_VERSION,
 };
 
-use super::service::{Handled, Incoming, Peer, Service};
-use super::{Call, Ctx, Handlers};
+use super::service::{ClientPeer, HandledRequest, IncomingRequest, RequestService};
+use super::{ApiHandlers, Call, Ctx};
 
 /// A timestamp that is neither too old nor too new for any clock.
 const TIME: i64 = 1_700_000_000_000;
 
 pub(super) struct Bench {
-    pub(super) running: Running,
+    pub(super) running: RunningBroker,
     ctx: Arc<Ctx>,
-    handlers: Handlers,
-    peer: Arc<Peer>,
+    handlers: ApiHandlers,
+    peer: Arc<ClientPeer>,
     _dir: tempfile::TempDir,
 }
 
@@ -54,12 +54,12 @@ impl Bench {
         config.listeners.open(ListenerName::External).bind = HostPort::new("127.0.0.1", 0);
         config.admin.bind = HostPort::new("127.0.0.1", 0);
         config.storage.reserve_bytes = 0;
-        let parts = Dependencies::real(&config);
+        let parts = BrokerDependencies::real(&config);
         let running = start(config.clone(), parts).await.unwrap();
         let topic = CreateTopic { partitions: Some(2), ..CreateTopic::by_defaults("t") };
         running.broker.create_topics(None, vec![topic]).await.unwrap();
         let ctx = Ctx { broker: Arc::clone(&running.broker), config: Arc::new(config), advertised: Vec::new() };
-        let peer = Peer {
+        let peer = ClientPeer {
             state: Arc::default(),
             address: "127.0.0.1:1".parse().unwrap(),
             listener: ListenerName::External,
@@ -67,10 +67,10 @@ impl Bench {
             local_port: 9092,
             principal: oncelog_engine::access::Principal::anonymous(),
         };
-        *peer.state.presence.liveness() = Liveness::opened(ctx.broker.take_tick());
-        peer.state.presence.liveness().opening = Opening::Confirmed;
+        *peer.state.presence.liveness() = ConnectionLiveness::opened(ctx.broker.take_tick());
+        peer.state.presence.liveness().opening = ConnectionOpening::Confirmed;
         let ctx = Arc::new(ctx);
-        Self { running, handlers: Handlers::new(Arc::clone(&ctx)), ctx, peer: Arc::new(peer), _dir: dir }
+        Self { running, handlers: ApiHandlers::new(Arc::clone(&ctx)), ctx, peer: Arc::new(peer), _dir: dir }
     }
 
     pub(super) fn ctx(&self) -> Arc<Ctx> {
@@ -79,7 +79,7 @@ impl Bench {
 
     /// A request as a handler gets it.
     pub(super) fn call(&self, api: Api, version: i16, body: Bytes) -> Call {
-        Call::new(&self.peer, Incoming { api, version, correlation_id: 1, client_id: None, body })
+        Call::new(&self.peer, IncomingRequest { api, version, correlation_id: 1, client_id: None, body })
     }
 
     pub(super) fn encoded<Q: Encodable>(&self, api: Api, version: i16, request: &Q) -> Call {
@@ -88,10 +88,10 @@ impl Bench {
         self.call(api, version, body.freeze())
     }
 
-    async fn reply<Q: Encodable>(&self, api: Api, version: i16, request: &Q) -> Handled {
+    async fn reply<Q: Encodable>(&self, api: Api, version: i16, request: &Q) -> HandledRequest {
         let mut body = BytesMut::new();
         request.encode(&mut body, version).unwrap();
-        let incoming = Incoming { api, version, correlation_id: 1, client_id: None, body: body.freeze() };
+        let incoming = IncomingRequest { api, version, correlation_id: 1, client_id: None, body: body.freeze() };
         self.handlers.call(&self.peer, incoming).await
     }
 
@@ -138,7 +138,7 @@ impl Bench {
         let (id, broker) = (TransactionalId::from(id), &self.running.broker);
         let producer = broker.init_producer(Some(id.clone()), 60_000, None, None).await.unwrap();
         let part = broker.catalog().part_id("t", 0).unwrap();
-        let parts = Addition::of_parts([part]);
+        let parts = TxnAddition::of_parts([part]);
         broker.add_to_txn(id.clone(), producer, parts, None).await.unwrap();
         (id, producer)
     }
@@ -152,21 +152,24 @@ fn batch(count: i32) -> Bytes {
     of(header(count))
 }
 
-fn of(header: Header) -> Bytes {
-    let records =
-        (0..header.count).map(|at| Entry { delta_ms: i64::from(at), value: Some(vec![b'x'; 100]), ..Entry::default() });
+fn of(header: BatchHeader) -> Bytes {
+    let records = (0..header.count).map(|at| SampleRecord {
+        delta_ms: i64::from(at),
+        value: Some(vec![b'x'; 100]),
+        ..SampleRecord::default()
+    });
     let max_timestamp = header.base_timestamp + i64::from(header.count) - 1;
-    Bytes::from(assemble(&Header { max_timestamp, ..header }, &encode(&records.collect::<Vec<_>>())))
+    Bytes::from(assemble(&BatchHeader { max_timestamp, ..header }, &encode(&records.collect::<Vec<_>>())))
 }
 
 fn transactional(producer: Producer, base_sequence: i32) -> Bytes {
     let (producer_id, producer_epoch) = (producer.id, producer.epoch);
-    of(Header { attributes: 1 << 4, producer_id, producer_epoch, base_sequence, ..fresh() })
+    of(BatchHeader { attributes: 1 << 4, producer_id, producer_epoch, base_sequence, ..fresh() })
 }
 
 /// One record with the current time, so that the marker after it does not roll the segment.
-fn fresh() -> Header {
-    Header { base_timestamp: Clock::system().now().wall_ms, ..header(1) }
+fn fresh() -> BatchHeader {
+    BatchHeader { base_timestamp: Clock::system().now().wall_ms, ..header(1) }
 }
 
 fn produce(acks: i16, id: Option<&'static str>, batches: Vec<(&'static str, i32, Bytes)>) -> ProduceRequest {
@@ -204,7 +207,7 @@ fn fetch(from: &[(i32, i64)]) -> FetchRequest {
 fn offsets(partition: &PartitionData) -> Vec<i64> {
     let mut records: &[u8] = partition.records.as_deref().unwrap();
     let mut found = Vec::new();
-    while let Some(header) = Header::read(records) {
+    while let Some(header) = BatchHeader::read(records) {
         found.push(header.base_offset);
         records = &records[header.size().unwrap()..];
     }
@@ -270,8 +273,8 @@ async fn produce_refuses_as_kafka_does() {
         assert_eq!(codes(bench.produce(9, &request).await), expected, "{rule}");
     }
     let zero = |batch| produce(0, None, vec![("t", 0, batch)]);
-    assert!(matches!(bench.reply(Api::Produce, 9, &zero(batch(1))).await, Handled::Nothing), "T-312");
-    assert!(matches!(bench.reply(Api::Produce, 9, &zero(Bytes::new())).await, Handled::Close(_)), "T-312");
+    assert!(matches!(bench.reply(Api::Produce, 9, &zero(batch(1))).await, HandledRequest::Nothing), "T-312");
+    assert!(matches!(bench.reply(Api::Produce, 9, &zero(Bytes::new())).await, HandledRequest::Close(_)), "T-312");
     bench.running.stop().await.unwrap();
 }
 

@@ -9,7 +9,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use oncelog_config::HostPort;
 use oncelog_engine::access::Operation;
-use oncelog_engine::catalog::{ConfigEntry, ConfigValue, Defaults, ResourceKind, Synonym};
+use oncelog_engine::catalog::{ConfigEntry, ConfigSynonym, ConfigValue, ResourceKind, TopicDefaults};
 use oncelog_engine::{Refusal, SortedSet};
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
@@ -74,7 +74,7 @@ async fn describe(
 
 /// Returns the configs of another broker of the cluster. The leader's settings are in effect for the whole cluster, except
 /// those that say where a broker is. Of those, a member announces only its rack and its advertised addresses.
-fn of_follower(ctx: &Ctx, name: &str) -> Option<Defaults> {
+fn of_follower(ctx: &Ctx, name: &str) -> Option<TopicDefaults> {
     let node_id: i32 = name.parse().ok()?;
     if node_id == ctx.broker.identity().node_id {
         return None;
@@ -150,7 +150,7 @@ fn config_result(entry: ConfigEntry, request: &DescribeConfigsRequest) -> Descri
         .with_documentation(documentation.map(|text| StrBytes::from_string(text.into_owned())))
 }
 
-fn synonym(synonym: Synonym) -> DescribeConfigsSynonym {
+fn synonym(synonym: ConfigSynonym) -> DescribeConfigsSynonym {
     DescribeConfigsSynonym::default()
         .with_name(StrBytes::from_string(synonym.name))
         .with_value(Some(StrBytes::from_string(synonym.value)))

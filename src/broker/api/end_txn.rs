@@ -6,11 +6,11 @@
 use std::pin::pin;
 
 use oncelog_engine::Outcome;
-use oncelog_engine::txn::late::Fingerprint;
+use oncelog_engine::txn::late::RequestFingerprint;
 use oncelog_wire::transactions::EndTxn;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult, undecodable};
-use super::service::Handled;
+use super::service::HandledRequest;
 use super::traces::TraceFact;
 use super::{late, waiting_member};
 
@@ -20,12 +20,12 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let id = call.transactional_id(transactional_id);
     call.trace(TraceFact::Transaction(transactional_id));
     call.trace(TraceFact::Producer(producer));
-    let prints = || vec![Fingerprint::of((call.api.key(), transactional_id), [outcome == Outcome::Commit])];
+    let prints = || vec![RequestFingerprint::of((call.api.key(), transactional_id), [outcome == Outcome::Commit])];
     let sender = late::sender(ctx, call, &prints);
     let ending = ctx.broker.end_txn(id, producer, outcome, call.api.txn_protocol(call.version), sender);
     let verdict = waiting_member::keep_during(ctx, call, pin!(ending)).await;
     late::note(ctx, call, transactional_id, verdict.err(), &prints)?;
     let verdict =
         verdict.map_err(|refusal| Codes::new(ctx, call).in_transaction(Some(transactional_id)).of(Some(refusal)));
-    Ok(Handled::of_body(EndTxn::response(call.version, verdict)))
+    Ok(HandledRequest::of_body(EndTxn::response(call.version, verdict)))
 }

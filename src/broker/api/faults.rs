@@ -8,16 +8,16 @@ use kafka_protocol::protocol::Decodable;
 
 use super::produce::report_all;
 pub use super::refused::can_be_refused as can_inject_error;
-use oncelog_runtime::owners::faults::{Faults, RequestPattern};
+use oncelog_runtime::owners::faults::{InjectedFaults, RequestPattern};
 use oncelog_wire::Api;
 use oncelog_wire::transactions::InitProducerId;
 
 use super::refused::refused;
-use super::service::Handled;
-use super::{Call, Close, Ctx, HandlerResult, dispatch, rights};
+use super::service::HandledRequest;
+use super::{Call, CloseConnection, Ctx, HandlerResult, dispatch, rights};
 
 /// Handles a request and applies any matching fault. A request that is denied in any part triggers no fault.
-pub(super) async fn handle(ctx: &Ctx, call: &Call, faults: &Faults) -> HandlerResult {
+pub(super) async fn handle(ctx: &Ctx, call: &Call, faults: &InjectedFaults) -> HandlerResult {
     if !faults.affects(call.api.key()) || !rights::allows_all(ctx, call) {
         return dispatch(ctx, call).await;
     }
@@ -38,7 +38,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call, faults: &Faults) -> HandlerRe
     }
     let handled = dispatch(ctx, call).await?;
     if succeeded(call, &handled) && faults.loses_response(&request, clock.now()) {
-        return Err(Close("an injected fault dropped the response".to_owned()));
+        return Err(CloseConnection("an injected fault dropped the response".to_owned()));
     }
     Ok(handled)
 }
@@ -79,7 +79,7 @@ fn transactional_id(call: &Call) -> Option<String> {
 }
 
 /// Whether the whole request succeeded. Only the response to such a request may be dropped.
-fn succeeded(call: &Call, handled: &Handled) -> bool {
+fn succeeded(call: &Call, handled: &HandledRequest) -> bool {
     let Some(mut body) = handled.to_body() else { return false };
     if call.api == Api::EndTxn {
         EndTxnResponse::decode(&mut body, call.version).is_ok_and(|response| response.error_code == 0)

@@ -24,18 +24,18 @@ use kafka_protocol::messages::fetch_request::FetchPartition;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use oncelog_engine::access::Operation;
-use oncelog_engine::activity::Activity;
+use oncelog_engine::activity::ClientActivity;
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffsets};
 use oncelog_engine::fetch::{FetchPosition, Isolation};
 use oncelog_engine::{PartitionId, Refusal, TopicKey};
-use oncelog_runtime::reading::fetch_sessions::{Conditions, FetchSession, Session, SessionWatch};
+use oncelog_runtime::reading::fetch_sessions::{FetchConditions, FetchSession, SessionWatch, WatchedFetchSession};
 use oncelog_wire::codes::NONE;
-use oncelog_wire::fetch_response::{Partition, Payload, Writer};
+use oncelog_wire::fetch_response::{FetchPayload, FetchResponseWriter, FetchedPartition};
 
 use super::ctx::{Call, Codes, FetchCtx, HandlerResult, as_leader};
 use super::rights::{Rights, Verdict};
-use super::service::{Handled, Piece};
+use super::service::{HandledRequest, ResponsePiece};
 use super::throttle::FetchQuota;
 use super::topic_keys::Named;
 use open::{FetchTarget, TargetState};
@@ -51,7 +51,9 @@ pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
     let mut codes = Codes::counted_in(ctx.reader, call);
     let mut session = match session(ctx, call, &request) {
         Ok(session) => session,
-        Err(refusal) => return Ok(Handled::Response(Writer::refusal(call.version, codes.of(Some(refusal))))),
+        Err(refusal) => {
+            return Ok(HandledRequest::Response(FetchResponseWriter::refusal(call.version, codes.of(Some(refusal)))));
+        }
     };
     let rights = call.rights_in(ctx.reader);
     let limits = FetchLimits::of(&request, ctx.config.net.max_fetch_bytes);
@@ -110,11 +112,11 @@ pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
         session.decline();
     }
     let id = session.end(|| new_session(named, &outcomes));
-    let mut writer = Writer::begin(call.version, NONE, id, topics.len()).throttled(throttle_ms);
+    let mut writer = FetchResponseWriter::begin(call.version, NONE, id, topics.len()).throttled(throttle_ms);
     for (topic, partitions) in topics {
         writer.topic(&topic, partitions.into_iter());
     }
-    Ok(Handled::from(writer.end()))
+    Ok(HandledRequest::from(writer.end()))
 }
 
 /// Takes the request's session. One that the request continues with the other kind of topic keys is closed (F-708).
@@ -132,13 +134,13 @@ fn trace_partitions(ctx: &FetchCtx<'_>, call: &Call, named: &[PartitionFetch]) {
 /// Answers without partitions. An existing session continues, and no new one is created (V-162).
 fn held_back(call: &Call, mut session: FetchSession<'_>, throttle_ms: i32) -> HandlerResult {
     session.decline();
-    let id = session.end(|| Session::of(Vec::new()));
-    Ok(Handled::Response(Writer::begin(call.version, NONE, id, 0).throttled(throttle_ms).end()))
+    let id = session.end(|| WatchedFetchSession::of(Vec::new()));
+    Ok(HandledRequest::Response(FetchResponseWriter::begin(call.version, NONE, id, 0).throttled(throttle_ms).end()))
 }
 
 /// Creates a session that remembers this response. If a partition was listed twice, nothing counts as reported.
-fn new_session(named: Vec<PartitionFetch>, outcomes: &[FetchOutcome]) -> Session {
-    let mut session = Session::of(named);
+fn new_session(named: Vec<PartitionFetch>, outcomes: &[FetchOutcome]) -> WatchedFetchSession {
+    let mut session = WatchedFetchSession::of(named);
     if session.len() == outcomes.len() {
         session.record_response(outcomes);
     }
@@ -231,7 +233,7 @@ async fn fetch(
     isolation: Isolation,
     limits: &FetchLimits,
 ) -> Vec<FetchEntry> {
-    let conditions = Conditions::now(ctx.reader, call.rights_in(ctx.reader).permissions(), isolation, nodes);
+    let conditions = FetchConditions::now(ctx.reader, call.rights_in(ctx.reader).permissions(), isolation, nodes);
     if watch.renew(conditions, limits.max_wait) {
         for order in wanted.orders() {
             watch.subscriptions.mark(order);
@@ -325,7 +327,7 @@ fn record_metrics(
     if records.size() > 0 {
         if let Some(topic) = Named::from(&requested.topic).lookup(catalog) {
             metrics.topic(&topic.name).fetched(u64::try_from(records.size()).unwrap_or(0));
-            call.note_topic(ctx.reader, topic, Activity::read);
+            call.note_topic(ctx.reader, topic, ClientActivity::read);
             if let Some((listed, part)) = call.peer.state.listed.get().zip(topic.part(requested.index)) {
                 listed.fetched(part, requested.position.offset, sent.end, ctx.reader.clock().latest_us() / 1_000);
             }
@@ -380,8 +382,8 @@ fn topics(
     wanted: Wanted<'_>,
     found: Vec<FetchEntry>,
     codes: &mut Codes<'_>,
-) -> Vec<(TopicKey, Vec<Partition<Piece>>)> {
-    let mut topics: Vec<(TopicKey, Vec<Partition<Piece>>)> = Vec::new();
+) -> Vec<(TopicKey, Vec<FetchedPartition<ResponsePiece>>)> {
+    let mut topics: Vec<(TopicKey, Vec<FetchedPartition<ResponsePiece>>)> = Vec::new();
     for found in found {
         let Some(requested) = wanted.get(found.order) else { continue };
         if !wanted.must_report(found.order, found.outcome()) {
@@ -402,7 +404,7 @@ fn partition(
     requested: &PartitionFetch,
     served: FetchData,
     codes: &mut Codes<'_>,
-) -> Partition<Piece> {
+) -> FetchedPartition<ResponsePiece> {
     let index = requested.index;
     let preferred_replica = if let FetchData::Elsewhere { node, .. } = served { Some(node) } else { None };
     let (bounds, diverging, aborted, records) = match served {
@@ -418,7 +420,7 @@ fn partition(
             .then(Vec::new);
             let catalog = ctx.reader.catalog();
             let code = codes.at(Named::from(&requested.topic).name(&catalog), Some(index), reported, None);
-            return Partition::refused(index, code, aborted);
+            return FetchedPartition::refused(index, code, aborted);
         }
         FetchData::Diverged { bounds, epoch, end, aborted } => {
             (bounds, Some((epoch, end)), aborted, bytes::Bytes::new().into())
@@ -426,7 +428,7 @@ fn partition(
         FetchData::Elsewhere { bounds, aborted, .. } => (bounds, None, aborted, bytes::Bytes::new().into()),
         FetchData::Records { bounds, aborted, records, .. } => (bounds, None, aborted, records),
     };
-    Partition {
+    FetchedPartition {
         index,
         error_code: NONE,
         high_watermark: bounds.high_watermark,

@@ -4,7 +4,7 @@ use kafka_protocol::messages::incremental_alter_configs_request::AlterConfigsRes
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 
-use oncelog_engine::catalog::{Change, ChangeConfigs};
+use oncelog_engine::catalog::{ChangeConfigs, ConfigChange};
 
 use super::alter_configs::change;
 use super::ctx::{Call, Ctx, HandlerResult};
@@ -34,6 +34,6 @@ fn to_change(resource: &AlterConfigsResource) -> ChangeConfigs {
     ChangeConfigs {
         kind: resource.resource_type,
         name: resource.resource_name.to_string(),
-        change: Change::Keys(keys.collect()),
+        change: ConfigChange::Keys(keys.collect()),
     }
 }

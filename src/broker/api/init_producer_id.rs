@@ -3,7 +3,7 @@
 use kafka_protocol::messages::InitProducerIdResponse;
 
 use oncelog_engine::txn::init::expected_producer;
-use oncelog_engine::txn::late::Fingerprint;
+use oncelog_engine::txn::late::RequestFingerprint;
 use oncelog_engine::{Producer, Refusal, TransactionalId};
 use oncelog_wire::transactions::InitProducerId;
 
@@ -19,7 +19,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         call.trace(TraceFact::Transaction(id.as_str()));
     }
     let name = id.as_ref().map_or("", TransactionalId::as_str);
-    let prints = || vec![Fingerprint::of((call.api.key(), name), [request.producer.epoch])];
+    let prints = || vec![RequestFingerprint::of((call.api.key(), name), [request.producer.epoch])];
     // Two-phase commit (KIP-939) is refused as by a Kafka broker that has not enabled it (T-107, T-108).
     let outcome = match &id {
         Some(_) if request.enables_two_phases => Err(Refusal::TransactionalIdAuthorizationFailed),

@@ -4,13 +4,13 @@ use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::protocol::Encodable;
 
 use oncelog_engine::Refusal;
-use oncelog_runtime::broker::response_memory::Lane;
-use oncelog_runtime::reading::log_reads::Reserved;
+use oncelog_runtime::broker::response_memory::ResponsePool;
+use oncelog_runtime::reading::log_reads::ReservedMemory;
 use oncelog_wire::Api;
 
-use super::ctx::{Call, Close, Ctx, HandlerResult, unencodable};
+use super::ctx::{Call, CloseConnection, Ctx, HandlerResult, unencodable};
 use super::reservation::Wait;
-use super::service::Handled;
+use super::service::HandledRequest;
 use super::{metadata, offset_fetch, produce};
 
 /// A response of up to this size is not counted. A connection has one at a time, and connections are limited.
@@ -45,17 +45,17 @@ pub(super) const REPORTS: [Api; 18] = [
 ];
 
 /// Reserves the memory for a response that the broker's state may make large, before it is built.
-pub(super) async fn reserve(ctx: &Ctx, call: &Call) -> Result<Option<Reserved>, Close> {
+pub(super) async fn reserve(ctx: &Ctx, call: &Call) -> Result<Option<ReservedMemory>, CloseConnection> {
     if call.api == Api::Produce && ctx.broker.responses().is_full_of_produce() {
         // The connection is closed before anything is appended, so that a retry adds no duplicates.
         return if produce::response_bytes(call)? > SMALL_BYTES { Err(is_full(call)) } else { Ok(None) };
     }
     let (lane, bytes) = if call.api == Api::Metadata {
-        (Lane::Lookups, metadata::response_bytes(ctx, call)?)
+        (ResponsePool::Lookups, metadata::response_bytes(ctx, call)?)
     } else if call.api == Api::OffsetFetch {
-        (Lane::Lookups, offset_fetch::response_bytes(ctx, call)?)
+        (ResponsePool::Lookups, offset_fetch::response_bytes(ctx, call)?)
     } else {
-        (Lane::Reports, if REPORTS.contains(&call.api) { usize::MAX } else { 0 })
+        (ResponsePool::Reports, if REPORTS.contains(&call.api) { usize::MAX } else { 0 })
     };
     if bytes <= SMALL_BYTES {
         return Ok(None);
@@ -64,7 +64,7 @@ pub(super) async fn reserve(ctx: &Ctx, call: &Call) -> Result<Option<Reserved>, 
         return Ok(Some(reserved));
     }
     if !call.begin_waiting(Wait::Memory) {
-        return Err(Close(format!(
+        return Err(CloseConnection(format!(
             "memory.decoding_bytes leaves no room for {} to wait for memory.answer_bytes",
             call.api
         )));
@@ -72,33 +72,38 @@ pub(super) async fn reserve(ctx: &Ctx, call: &Call) -> Result<Option<Reserved>, 
     let reserved = Box::pin(ctx.broker.responses().reserve(lane, bytes)).await;
     call.peer.state.presence.look();
     if call.peer.state.presence.is_gone() {
-        return Err(Close("the client left while its request waited for memory".to_owned()));
+        return Err(CloseConnection("the client left while its request waited for memory".to_owned()));
     }
     Ok(Some(reserved))
 }
 
 /// Binds memory to a response until it is sent.
-pub(super) async fn hold(ctx: &Ctx, call: &Call, handled: Handled, reserved: Option<Reserved>) -> HandlerResult {
-    let Handled::Response(pieces) = handled else { return Ok(handled) };
+pub(super) async fn hold(
+    ctx: &Ctx,
+    call: &Call,
+    handled: HandledRequest,
+    reserved: Option<ReservedMemory>,
+) -> HandlerResult {
+    let HandledRequest::Response(pieces) = handled else { return Ok(handled) };
     let bytes = pieces.iter().map(Bytes::len).sum::<usize>();
     let memory = ctx.broker.responses();
     let mut reserved = match reserved {
         _ if bytes <= SMALL_BYTES || UNCOUNTED.contains(&call.api) => {
-            return Ok(Handled::Response(pieces));
+            return Ok(HandledRequest::Response(pieces));
         }
         Some(reserved) => reserved,
         None if call.api == Api::Produce => Box::pin(memory.count_produce(bytes)).await,
-        None if memory.waiting(Lane::Others) >= MAX_WAITING => return Err(is_full(call)),
-        None => Box::pin(memory.reserve(Lane::Others, bytes)).await,
+        None if memory.waiting(ResponsePool::Others) >= MAX_WAITING => return Err(is_full(call)),
+        None => Box::pin(memory.reserve(ResponsePool::Others, bytes)).await,
     };
     // The last pieces are bound first, because they stay longest.
     let mut bound: Vec<Bytes> = pieces.into_iter().rev().map(|piece| reserved.bind(piece)).collect();
     bound.reverse();
-    Ok(Handled::Response(bound))
+    Ok(HandledRequest::Response(bound))
 }
 
-fn is_full(call: &Call) -> Close {
-    Close(format!("unread responses leave no room in memory.answer_bytes for one to {}", call.api))
+fn is_full(call: &Call) -> CloseConnection {
+    CloseConnection(format!("unread responses leave no room in memory.answer_bytes for one to {}", call.api))
 }
 
 /// A response that consists of a throttle time and a list whose size is a product. It is encoded entry by entry, and
@@ -130,7 +135,7 @@ impl<'a> ListResponse<'a> {
         if bytes < self.room { Ok(()) } else { Err(Refusal::PolicyViolation) }
     }
 
-    pub(super) fn push(&mut self, entry: &impl Encodable) -> Result<(), Close> {
+    pub(super) fn push(&mut self, entry: &impl Encodable) -> Result<(), CloseConnection> {
         let before = self.last.len();
         entry.encode(&mut self.last, self.call.version).map_err(|error| unencodable(&error))?;
         self.room = self.room.saturating_sub(self.last.len().saturating_sub(before));
@@ -142,7 +147,7 @@ impl<'a> ListResponse<'a> {
         Ok(())
     }
 
-    pub(super) fn finish(mut self) -> Handled {
+    pub(super) fn finish(mut self) -> HandledRequest {
         let api = self.call.api;
         let mut head = vec![0; 4];
         if api.is_flexible(self.call.version) {
@@ -157,6 +162,6 @@ impl<'a> ListResponse<'a> {
         }
         self.pieces.insert(0, head.into());
         self.pieces.push(self.last.freeze());
-        Handled::Response(self.pieces)
+        HandledRequest::Response(self.pieces)
     }
 }

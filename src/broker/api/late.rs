@@ -3,16 +3,16 @@
 
 use oncelog_engine::Refusal;
 use oncelog_engine::quirks::batch_style;
-use oncelog_engine::txn::late::{Arrival, ClientStyle, Fingerprint, Origin};
+use oncelog_engine::txn::late::{ClientStyle, RequestArrival, RequestFingerprint, RequestOrigin};
 use oncelog_runtime::messages::TxnSender;
 use oncelog_wire::Api;
 
-use super::ctx::{Call, Close, Ctx};
+use super::ctx::{Call, CloseConnection, Ctx};
 use super::refusal_log;
 use super::service::MAY_BE_LATE;
 
 /// Returns the fingerprints of a request. It runs only after a refusal.
-pub(super) type Prints<'a> = &'a (dyn Fn() -> Vec<Fingerprint> + Sync);
+pub(super) type Prints<'a> = &'a (dyn Fn() -> Vec<RequestFingerprint> + Sync);
 
 /// Client ids are no evidence, because applications choose them. KafkaJS, aiokafka, kafka-python 2 and old Sarama name no
 /// software, and send versions from before the flexible ones. Only old franz-go sends the newest Produce without a name.
@@ -35,8 +35,8 @@ fn must_reconnect(call: &Call) -> bool {
 }
 
 /// Call this before the request's first wait.
-pub(super) fn origin(ctx: &Ctx, call: &Call, prints: Prints<'_>) -> Origin {
-    let arrival = Arrival {
+pub(super) fn origin(ctx: &Ctx, call: &Call, prints: Prints<'_>) -> RequestOrigin {
+    let arrival = RequestArrival {
         connection: call.peer.connection,
         tick: ctx.broker.next_tick(),
         style: style(call),
@@ -57,20 +57,20 @@ pub(super) fn note(
     id: &str,
     refusal: Option<Refusal>,
     prints: Prints<'_>,
-) -> Result<(), Close> {
+) -> Result<(), CloseConnection> {
     if refusal == Some(Refusal::MayBeLate) { note_late(ctx, call, id, prints) } else { Ok(()) }
 }
 
 #[cold]
-fn note_late(ctx: &Ctx, call: &Call, id: &str, prints: Prints<'_>) -> Result<(), Close> {
+fn note_late(ctx: &Ctx, call: &Call, id: &str, prints: Prints<'_>) -> Result<(), CloseConnection> {
     ctx.broker.metrics().late_request(call.api.key());
     refusal_log::log_late(ctx.broker.reader(), call, id);
-    if must_reconnect(call) { Err(Close(MAY_BE_LATE.to_owned())) } else { expect_repeat(ctx, call, prints) }
+    if must_reconnect(call) { Err(CloseConnection(MAY_BE_LATE.to_owned())) } else { expect_repeat(ctx, call, prints) }
 }
 
 /// Call this before a retriable error leaves, so that the request's repeat is known as one.
 #[cold]
-pub(super) fn expect_repeat(ctx: &Ctx, call: &Call, prints: Prints<'_>) -> Result<(), Close> {
+pub(super) fn expect_repeat(ctx: &Ctx, call: &Call, prints: Prints<'_>) -> Result<(), CloseConnection> {
     let is_remembered = call.peer.state.presence.liveness().refuse(ctx.broker.take_tick(), prints());
-    if is_remembered { Ok(()) } else { Err(Close(MAY_BE_LATE.to_owned())) }
+    if is_remembered { Ok(()) } else { Err(CloseConnection(MAY_BE_LATE.to_owned())) }
 }

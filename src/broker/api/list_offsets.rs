@@ -9,7 +9,7 @@ use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::fetch::{Isolation, ReadBounds, check_leader_epoch};
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap, SortedSet, history};
-use oncelog_runtime::owners::partition::readable::{Readable, bounds, whole_bounds};
+use oncelog_runtime::owners::partition::readable::{ReadableLog, bounds, whole_bounds};
 use oncelog_runtime::reading::log_reads::TimestampMatch;
 use oncelog_wire::HISTORY_BEHIND_TAG;
 
@@ -185,7 +185,7 @@ impl OffsetTarget<'_> {
 
 /// Returns the epoch of the last record, or the current epoch if there is none. A client that fetched with an epoch
 /// in which nothing was written would get a diverging epoch in the response (F-731).
-fn latest_epoch(readable: &Readable, bounds: &ReadBounds) -> i32 {
+fn latest_epoch(readable: &ReadableLog, bounds: &ReadBounds) -> i32 {
     let (epoch, _) = readable.epoch_end(readable.leader_epoch(), i32::MAX, bounds.high_watermark);
     epoch
 }

@@ -12,9 +12,9 @@ use kafka_protocol::protocol::StrBytes;
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::{AutoCreate, Catalog, CreateTopic, MetadataLookup, Topic};
 use oncelog_engine::{Refusal, SortedMap, SortedSet, TopicId};
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::ChangeAuthor;
 
-use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
+use super::ctx::{Call, CloseConnection, Codes, Ctx, HandlerResult};
 use super::nodes::{self, Node, Placement};
 use super::rights::Rights;
 
@@ -98,7 +98,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 /// Estimates the memory that the existing topics take in the response.
-pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, Close> {
+pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, CloseConnection> {
     let catalog = ctx.broker.catalog();
     let partitions = match select_topics(&call.decode()?, call.version) {
         TopicSelection::Invalid => 0,
@@ -186,7 +186,7 @@ fn auto_create(ctx: &Ctx, request: &MetadataRequest) -> AutoCreate {
 /// Looks up the topics in order. Only topics requested by name are auto-created, and they exist on return (M-213).
 async fn find(
     ctx: &Ctx,
-    by: &Author,
+    by: &ChangeAuthor,
     rights: Rights<'_>,
     requested: &[RequestedTopic],
     auto_create: AutoCreate,
@@ -240,7 +240,7 @@ fn existing(named: MetadataLookup) -> Result<Arc<Topic>, Refusal> {
 }
 
 /// Creates topics and returns the errors of those that failed. Clients retry all of these except an invalid name.
-async fn create(ctx: &Ctx, by: &Author, specs: Vec<CreateTopic>) -> SortedMap<String, Refusal> {
+async fn create(ctx: &Ctx, by: &ChangeAuthor, specs: Vec<CreateTopic>) -> SortedMap<String, Refusal> {
     let names: Vec<String> = specs.iter().map(|spec| spec.name.clone()).collect();
     match ctx.broker.create_topics(Some(by), specs).await {
         Ok(created) => {

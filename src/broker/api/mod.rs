@@ -1,6 +1,6 @@
 //! The Kafka request handlers, with one file for each API. They hold no state.
 //!
-//! `net` passes each request to [`Handlers`]. `handle` authorizes it with `rights`, and `dispatch` calls the API's
+//! `net` passes each request to [`ApiHandlers`]. `handle` authorizes it with `rights`, and `dispatch` calls the API's
 //! handler. The handler decodes the request, calls the `Broker` with the engine's types and encodes the result.
 //! `wire::codes` maps each refusal to the error code for the request's version.
 
@@ -89,35 +89,35 @@ use std::sync::Arc;
 
 pub use api_versions::offer;
 pub use ctx::{Call, Ctx};
-use ctx::{Close, HandlerResult};
+use ctx::{CloseConnection, HandlerResult};
 pub use follower_fetch::FollowerFetch;
-use service::{Handled, HandlerFuture, Incoming, Peer, Service};
-use traces::Traces;
+use service::{ClientPeer, HandledRequest, HandlerFuture, IncomingRequest, RequestService};
+use traces::RequestTracer;
 
-use oncelog_engine::txn::late::Tick;
+use oncelog_engine::txn::late::EventTick;
 use oncelog_runtime::cluster::Leadership;
-use oncelog_runtime::scheduler::rounds::Rounds;
+use oncelog_runtime::scheduler::rounds::RoundQueue;
 use oncelog_wire::Api;
 
 /// Serves every API that the version table lists.
-pub struct Handlers {
+pub struct ApiHandlers {
     ctx: Arc<Ctx>,
-    traces: Option<Arc<dyn Traces>>,
+    traces: Option<Arc<dyn RequestTracer>>,
 }
 
-impl Handlers {
+impl ApiHandlers {
     pub fn new(ctx: Arc<Ctx>) -> Self {
         Self { ctx, traces: None }
     }
 
     /// Reports requests to `traces`.
-    pub fn traced(self, traces: Option<Arc<dyn Traces>>) -> Self {
+    pub fn traced(self, traces: Option<Arc<dyn RequestTracer>>) -> Self {
         Self { traces, ..self }
     }
 }
 
-impl Service for Handlers {
-    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+impl RequestService for ApiHandlers {
+    fn call(&self, peer: &Arc<ClientPeer>, request: IncomingRequest) -> HandlerFuture {
         let trace = self.traces.as_ref().and_then(|traces| traces.request(peer, &request));
         let ctx = Arc::clone(&self.ctx);
         let call = Call::new(peer, request);
@@ -130,17 +130,17 @@ impl Service for Handlers {
         }))
     }
 
-    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+    fn refuse_long(&self, peer: &Arc<ClientPeer>, request: IncomingRequest) -> HandlerFuture {
         let ctx = Arc::clone(&self.ctx);
         let call = Call::new(peer, request);
-        Box::pin(async move { produce::refuse_long(&ctx, &call).unwrap_or_else(Handled::from) })
+        Box::pin(async move { produce::refuse_long(&ctx, &call).unwrap_or_else(HandledRequest::from) })
     }
 
-    fn rounds(&self) -> Option<&Arc<Rounds>> {
+    fn rounds(&self) -> Option<&Arc<RoundQueue>> {
         Some(&self.ctx.broker.router().rounds)
     }
 
-    fn cut_off<'a>(&'a self, peer: &'a Peer) -> Option<Pin<Box<dyn Future<Output = String> + Send + 'a>>> {
+    fn cut_off<'a>(&'a self, peer: &'a ClientPeer) -> Option<Pin<Box<dyn Future<Output = String> + Send + 'a>>> {
         let broker = &self.ctx.broker;
         Some(Box::pin(async move {
             tokio::select! {
@@ -172,7 +172,7 @@ impl Service for Handlers {
         catalog.len().saturating_add(catalog.partition_count())
     }
 
-    fn take_tick(&self) -> Tick {
+    fn take_tick(&self) -> EventTick {
         self.ctx.broker.take_tick()
     }
 }
@@ -204,20 +204,20 @@ async fn with_faults(ctx: &Ctx, call: &Call) -> HandlerResult {
     }
 }
 
-async fn handle(ctx: &Ctx, call: &Call, handler: Handler<'_>) -> Handled {
-    respond(ctx, call, handler).await.unwrap_or_else(Handled::from)
+async fn handle(ctx: &Ctx, call: &Call, handler: Handler<'_>) -> HandledRequest {
+    respond(ctx, call, handler).await.unwrap_or_else(HandledRequest::from)
 }
 
 async fn respond(ctx: &Ctx, call: &Call, handler: Handler<'_>) -> HandlerResult {
     if let Some(outage) = ctx.broker.leadership().and_then(Leadership::outage) {
-        return Err(Close(outage));
+        return Err(CloseConnection(outage));
     }
     if let Some(denied) = rights::denial(ctx, call)? {
         return large_responses::hold(ctx, call, denied, None).await;
     }
     let reserved = large_responses::reserve(ctx, call).await?;
     let handled = handler.await?;
-    if matches!(handled, Handled::Short(_)) {
+    if matches!(handled, HandledRequest::Short(_)) {
         return Ok(handled);
     }
     large_responses::hold(ctx, call, handled, reserved).await

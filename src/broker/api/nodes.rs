@@ -5,9 +5,9 @@ use kafka_protocol::messages::BrokerId;
 use kafka_protocol::protocol::StrBytes;
 
 use oncelog_config::Reads;
-use oncelog_engine::catalog::{Brokers, Topic};
+use oncelog_engine::catalog::{ReplicaBrokers, Topic};
 use oncelog_engine::quirks::is_librdkafka;
-use oncelog_runtime::cluster::Description;
+use oncelog_runtime::cluster::BrokerDescription;
 
 use super::convert::text;
 use super::ctx::{Call, Ctx};
@@ -22,7 +22,7 @@ pub(super) struct Node {
 
 /// What the descriptions of all partitions follow from.
 pub(super) struct Placement {
-    pub(super) brokers: Brokers,
+    pub(super) brokers: ReplicaBrokers,
     /// The brokers that serve the request's listener.
     pub(super) serving: Vec<BrokerId>,
     pub(super) incarnation: i32,
@@ -35,14 +35,14 @@ pub(super) struct ReplicaLists {
     pub(super) offline: Vec<BrokerId>,
 }
 
-pub(super) fn brokers(ctx: &Ctx) -> Brokers {
+pub(super) fn brokers(ctx: &Ctx) -> ReplicaBrokers {
     let leader = ctx.broker.identity().node_id;
     let Some(view) = ctx.broker.leadership().map(|leadership| leadership.membership.view()) else {
-        return Brokers { leader, registered: [leader].into_iter().collect(), are_all_replicas: false };
+        return ReplicaBrokers { leader, registered: [leader].into_iter().collect(), are_all_replicas: false };
     };
     let mut contacts = view.members.iter().chain(&*view.lingering).filter_map(|member| member.contact.as_ref());
     let has_racks = ctx.config.cluster.rack.is_some() || contacts.any(|contact| contact.rack.is_some());
-    Brokers {
+    ReplicaBrokers {
         leader,
         registered: view.registered.iter().copied().chain([leader]).collect(),
         are_all_replicas: has_racks || ctx.config.cluster.reads == Reads::Spread,
@@ -73,7 +73,7 @@ pub(super) fn with_lingering(ctx: &Ctx, call: &Call) -> Listed {
     let Some(leadership) = ctx.broker.leadership() else { return Listed { serving: vec![own], lingering: Vec::new() } };
     let view = leadership.membership.view();
     let own = Node { rack: ctx.config.cluster.rack.as_deref().map(text), ..own };
-    let other = |member: &Description| Node::of(member, call).filter(|node| node.id != id);
+    let other = |member: &BrokerDescription| Node::of(member, call).filter(|node| node.id != id);
     let followers = view.members.iter().filter(|member| member.serves()).filter_map(other);
     let lingering = view.lingering.iter().filter(|_| needs_lingering(call)).filter_map(other);
     Listed { serving: std::iter::once(own).chain(followers).collect(), lingering: lingering.collect() }
@@ -84,7 +84,7 @@ pub(super) fn ids(ctx: &Ctx, call: &Call) -> Vec<BrokerId> {
 }
 
 impl Node {
-    fn of(member: &Description, call: &Call) -> Option<Self> {
+    fn of(member: &BrokerDescription, call: &Call) -> Option<Self> {
         let contact = member.contact.as_ref()?;
         let address = contact.listener(call.peer.listener.as_str())?;
         let rack = contact.rack.as_deref().map(text);

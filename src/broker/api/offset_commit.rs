@@ -9,7 +9,7 @@ use kafka_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use oncelog_engine::quirks::is_default_client_id;
 use oncelog_engine::txn::ConsumerOffset;
 use oncelog_engine::{GroupId, PartitionId};
-use oncelog_runtime::audit::{Author, Consuming};
+use oncelog_runtime::audit::{ChangeAuthor, CommitterKind};
 use oncelog_runtime::messages::CommitOffsets;
 
 use super::commit_entries::{CommitEntries, CommitEntry};
@@ -40,7 +40,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 /// A commit without a generation is that of an admin client, or of a consumer that assigns its partitions itself.
-fn author(ctx: &Ctx, call: &Call, request: &OffsetCommitRequest) -> Option<Author> {
+fn author(ctx: &Ctx, call: &Call, request: &OffsetCommitRequest) -> Option<ChangeAuthor> {
     if request.generation_id_or_member_epoch >= 0 {
         return None;
     }
@@ -51,8 +51,8 @@ fn author(ctx: &Ctx, call: &Call, request: &OffsetCommitRequest) -> Option<Autho
     // Its idle connection for Fetch is closed after a while, if it reads from a follower.
     call.count_as_consumer(ctx.broker.reader());
     let consuming =
-        if is_default_client_id(client_id.unwrap_or_default()) { Consuming::Perhaps } else { Consuming::Yes };
-    Some(Author { consuming, ..call.author() })
+        if is_default_client_id(client_id.unwrap_or_default()) { CommitterKind::Perhaps } else { CommitterKind::Yes };
+    Some(ChangeAuthor { consuming, ..call.author() })
 }
 
 /// `codes` has the error code of each partition, in request order.

@@ -18,7 +18,7 @@ use oncelog_engine::{GroupId, MemberClaim, PartitionId, Refusal, SortedMap, Sort
 use oncelog_wire::Api;
 
 use super::convert;
-use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
+use super::ctx::{Call, CloseConnection, Codes, Ctx, HandlerResult};
 use super::large_responses::ListResponse;
 use super::rights::{Rights, Verdict, split};
 use super::topic_keys::Named;
@@ -95,7 +95,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 /// Returns the most memory that the offsets can take in the response.
-pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, Close> {
+pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, CloseConnection> {
     let partitions = |query: &GroupQuery| {
         query.topics.as_ref().map_or(usize::MAX, |topics| topics.iter().map(|topic| topic.parts.len()).sum())
     };

@@ -1,22 +1,22 @@
 //! Whether the client of a connection still wants its requests. It closes the connection to give them up.
 //!
 //! A request of a closed connection does nothing, unless `wire::last_requests` names it (V-134). So after every wait
-//! that comes before a request is applied, [`Presence`] asks the socket whether the client is still there. A request
+//! that comes before a request is applied, [`ClientPresence`] asks the socket whether the client is still there. A request
 //! that has not waited costs no system call.
 //!
 //! The close cannot arrive while the receive buffer is full, or through a proxy that has stalled. Transactions therefore
-//! do not rely on it, but on the connection's [`Liveness`].
+//! do not rely on it, but on the connection's [`ConnectionLiveness`].
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{OnceLock, Weak};
 
 use parking_lot::{Mutex, MutexGuard};
 
-use oncelog_engine::txn::late::Liveness;
+use oncelog_engine::txn::late::ConnectionLiveness;
 use oncelog_runtime::waiting::futures::noting_wait;
 
 /// The socket of a connection.
-pub trait Hangup: Send + Sync {
+pub trait HangupCheck: Send + Sync {
     /// Chooses whether the connection ends with a reset, even if the process is killed.
     fn set_reset(&self, resets: bool);
 
@@ -25,16 +25,16 @@ pub trait Hangup: Send + Sync {
 }
 
 #[derive(Debug, Default)]
-pub struct Presence {
+pub struct ClientPresence {
     /// Absent for an in-process connection.
-    socket: OnceLock<Weak<dyn Hangup>>,
+    socket: OnceLock<Weak<dyn HangupCheck>>,
     is_gone: AtomicBool,
     resets: AtomicBool,
-    liveness: Mutex<Liveness>,
+    liveness: Mutex<ConnectionLiveness>,
 }
 
-impl Presence {
-    pub fn watch(&self, socket: Weak<dyn Hangup>) {
+impl ClientPresence {
+    pub fn watch(&self, socket: Weak<dyn HangupCheck>) {
         self.socket.get_or_init(|| socket);
     }
 
@@ -56,7 +56,7 @@ impl Presence {
 
     /// Asks the socket, which takes a system call.
     pub fn look(&self) {
-        let is_closed = |socket: &Weak<dyn Hangup>| socket.upgrade().is_none_or(|socket| socket.has_hung_up());
+        let is_closed = |socket: &Weak<dyn HangupCheck>| socket.upgrade().is_none_or(|socket| socket.has_hung_up());
         if !self.is_gone() && self.socket.get().is_some_and(is_closed) {
             self.set_gone();
         }
@@ -80,7 +80,7 @@ impl Presence {
         self.is_gone.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn liveness(&self) -> MutexGuard<'_, Liveness> {
+    pub(crate) fn liveness(&self) -> MutexGuard<'_, ConnectionLiveness> {
         self.liveness.lock()
     }
 }

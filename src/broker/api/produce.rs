@@ -2,7 +2,7 @@
 //!
 //! [`handle`] authorizes the request, validates each batch ([`Validator`], `engine::batch::check`) and passes it to
 //! [`Broker::produce`]. The partition's owner then checks the producer's epoch, grant and sequence in
-//! [`Partition::admit`] and appends the batch. [`codes::code_for`] maps a refusal to its error code.
+//! [`PartitionState::admit`] and appends the batch. [`codes::code_for`] maps a refusal to its error code.
 //!
 //! From version 12 on, the coordinator first adds the partitions to the transaction, unless they all have the grant
 //! already. The append is in `runtime/owners/partition/turn.rs`, and the wait for the disk in
@@ -14,7 +14,7 @@
 //! `engine/partition/produce.rs` lists the causes of INVALID_TXN_STATE and of the other producer errors.
 //!
 //! [`Broker::produce`]: oncelog_runtime::broker::Broker::produce
-//! [`Partition::admit`]: oncelog_engine::partition::Partition::admit
+//! [`PartitionState::admit`]: oncelog_engine::partition::PartitionState::admit
 
 mod given_up;
 mod implicit_add;
@@ -31,21 +31,21 @@ use futures_util::future::join_all;
 use smallvec::SmallVec;
 
 use oncelog_engine::access::Operation;
-use oncelog_engine::activity::Activity;
+use oncelog_engine::activity::ClientActivity;
 use oncelog_engine::batch::CodecBudget;
-use oncelog_engine::batch::check::{Keys, Rejection, Rules};
+use oncelog_engine::batch::check::{BatchRejection, BatchRules, KeyRule};
 use oncelog_engine::catalog::{Catalog, LogSettings, Topic, is_internal};
 use oncelog_engine::quirks::is_librdkafka;
-use oncelog_engine::txn::late::Origin;
+use oncelog_engine::txn::late::RequestOrigin;
 use oncelog_engine::{Offset, PartitionId, Producer, Refusal, SortedSet, TransactionalId};
-use oncelog_runtime::broker::{AppendRefusal, Batch};
-use oncelog_runtime::messages::Produced;
+use oncelog_runtime::broker::{AppendRefusal, ValidatedBatch};
+use oncelog_runtime::messages::ProducedBatch;
 use oncelog_wire::codes;
 use oncelog_wire::produce::{PartitionData, PartitionResponse, ProduceRequest, TopicData};
 
-use super::ctx::{Call, Close, Codes, Ctx, HandlerResult, undecodable};
+use super::ctx::{Call, CloseConnection, Codes, Ctx, HandlerResult, undecodable};
 use super::rights::{Rights, Verdict};
-use super::service::Handled;
+use super::service::HandledRequest;
 use super::topic_keys::Named;
 use super::traces::TraceFact;
 use super::{late, throttle};
@@ -74,7 +74,7 @@ async fn store_all(
     ctx: &Ctx,
     call: &Call,
     request: &ProduceRequest<'_>,
-) -> Result<Vec<Result<Produced, ProduceError>>, Handled> {
+) -> Result<Vec<Result<ProducedBatch, ProduceError>>, HandledRequest> {
     let origin = late::origin(ctx, call, &|| given_up::prints(request));
     let presence = &call.peer.state.presence;
     let mut validated = Validator::of(ctx, call, request).validate_all(request);
@@ -102,12 +102,12 @@ async fn store_all(
     Ok(stored.await)
 }
 
-pub(super) fn read<'a>(call: &Call, body: &'a Bytes) -> Result<ProduceRequest<'a>, Close> {
+pub(super) fn read<'a>(call: &Call, body: &'a Bytes) -> Result<ProduceRequest<'a>, CloseConnection> {
     ProduceRequest::read(call.version, body).map_err(undecodable)
 }
 
 /// Estimates the size of the response, with an error message for each partition.
-pub(super) fn response_bytes(call: &Call) -> Result<usize, Close> {
+pub(super) fn response_bytes(call: &Call) -> Result<usize, CloseConnection> {
     let body = call.body();
     let topics = read(call, &body)?.topics;
     Ok(topics.iter().map(|topic| topic.partitions.len().saturating_mul(128).saturating_add(topic.name.len())).sum())
@@ -116,9 +116,9 @@ pub(super) fn response_bytes(call: &Call) -> Result<usize, Close> {
 fn store<'a>(
     ctx: &'a Ctx,
     call: &'a Call,
-    origin: Origin,
+    origin: RequestOrigin,
     validated: Validated,
-) -> impl Future<Output = Result<Produced, ProduceError>> + Unpin + 'a {
+) -> impl Future<Output = Result<ProducedBatch, ProduceError>> + Unpin + 'a {
     let is_transactional = matches!(&validated, Validated::Accepted(_, batch) if batch.header.is_transactional());
     let mut storing = match validated {
         Validated::Accepted(part, batch) => Ok(ctx.broker.produce(part, batch, Some(origin))),
@@ -190,7 +190,7 @@ pub(super) fn authorize(rights: Rights<'_>, request: &ProduceRequest<'_>) -> Ver
 
 /// The result of validating one partition's records.
 enum Validated {
-    Accepted(PartitionId, Batch),
+    Accepted(PartitionId, ValidatedBatch),
     Refused(ProduceError),
     /// The batch needs too much decompression or recompression for the connection's thread.
     Unfinished(Box<PartitionRecords>),
@@ -274,7 +274,7 @@ impl<'a> Validator<'a> {
                     continue;
                 }
             };
-            self.call.note_topic(self.ctx.broker.reader(), topic, Activity::wrote);
+            self.call.note_topic(self.ctx.broker.reader(), topic, ClientActivity::wrote);
             let settings = self.ctx.broker.settings_of(topic);
             for partition in &data.partitions {
                 let one =
@@ -358,18 +358,18 @@ async fn validate_slow(ctx: &Ctx, call: &Call, validated: Vec<Validated>) -> Vec
     for one in validated {
         all.push(match one {
             Validated::Unfinished(input) if input.needs_recompression() && memory.is_used_up() => {
-                finish_validation(ctx, call, &input, Err(Rejection::busy()))
+                finish_validation(ctx, call, &input, Err(BatchRejection::busy()))
             }
             Validated::Unfinished(input) => {
                 let long = input.clone();
                 let verdict = ctx.broker.reader().codec_pool().work(move |mut budget| long.validate(&mut budget)).await;
-                let mut verdict = verdict.unwrap_or_else(|| Err(Rejection::over_budget()));
+                let mut verdict = verdict.unwrap_or_else(|| Err(BatchRejection::over_budget()));
                 if input.needs_recompression()
                     && let Ok(batch) = &mut verdict
                 {
                     match memory.hold(batch.bytes.clone()).await {
                         Some(bytes) => batch.bytes = bytes,
-                        None => verdict = Err(Rejection::busy()),
+                        None => verdict = Err(BatchRejection::busy()),
                     }
                 }
                 finish_validation(ctx, call, &input, verdict)
@@ -381,14 +381,19 @@ async fn validate_slow(ctx: &Ctx, call: &Call, validated: Vec<Validated>) -> Vec
 }
 
 /// Traces an accepted batch, or reports a refused one to its partition if the client will retry it.
-fn finish_validation(ctx: &Ctx, call: &Call, input: &PartitionRecords, verdict: Result<Batch, Rejection>) -> Validated {
+fn finish_validation(
+    ctx: &Ctx,
+    call: &Call,
+    input: &PartitionRecords,
+    verdict: Result<ValidatedBatch, BatchRejection>,
+) -> Validated {
     let part = input.part;
     match verdict {
         Ok(batch) => {
             call.trace(TraceFact::Batch { header: &batch.header, bytes: &batch.bytes });
             Validated::Accepted(part, batch)
         }
-        Err(Rejection { refusal, message, bad_records, show_log_start }) => {
+        Err(BatchRejection { refusal, message, bad_records, show_log_start }) => {
             retry::report(ctx, part, input.records.as_ref(), codes::code(refusal));
             let log_start = if show_log_start { ctx.broker.log_start(part) } else { -1 };
             Validated::Refused(ProduceError { refusal, log_start, message, bad_records })
@@ -430,11 +435,11 @@ fn record_reconnect(ctx: &Ctx, call: &Call, validated: &[Validated]) {
     }
 }
 
-fn rules(settings: &LogSettings, produce_version: i16, now_wall_ms: i64) -> Rules {
-    Rules {
+fn rules(settings: &LogSettings, produce_version: i16, now_wall_ms: i64) -> BatchRules {
+    BatchRules {
         max_message_bytes: u32::try_from(settings.max_message_bytes).unwrap_or(0),
         segment_bytes: u32::try_from(settings.segment_bytes).unwrap_or(0),
-        keys: if settings.cleanup.compacts() { Keys::Needed } else { Keys::Optional },
+        keys: if settings.cleanup.compacts() { KeyRule::Needed } else { KeyRule::Optional },
         timestamp_type: settings.timestamp_type,
         before_max_ms: settings.timestamp_before_max_ms,
         after_max_ms: settings.timestamp_after_max_ms,
@@ -447,7 +452,7 @@ fn respond(
     ctx: &Ctx,
     call: &Call,
     request: &ProduceRequest<'_>,
-    stored: Vec<Result<Produced, ProduceError>>,
+    stored: Vec<Result<ProducedBatch, ProduceError>>,
     throttle_ms: i32,
 ) -> HandlerResult {
     given_up::note_late(ctx, call, request, &stored)?;
@@ -455,7 +460,7 @@ fn respond(
     let places = request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it.index)));
     let mut first_refusal = None;
     let results = stored.into_iter().zip(places).map(|(stored, (topic, index))| match stored {
-        Ok(Produced { base_offset, append_time_ms, log_start }) => {
+        Ok(ProducedBatch { base_offset, append_time_ms, log_start }) => {
             let code = codes::NONE;
             let bad_records = Vec::new();
             PartitionResponse { code, base_offset, append_time_ms, log_start, bad_records, message: None }
@@ -468,12 +473,13 @@ fn respond(
         }
     });
     if request.acks != 0 {
-        return Ok(Handled::of_body(request.response(call.version, results, throttle_ms)));
+        return Ok(HandledRequest::of_body(request.response(call.version, results, throttle_ms)));
     }
     // There is no response, so an error closes the connection (T-312).
     results.for_each(drop);
-    first_refusal
-        .map_or(Ok(Handled::Nothing), |refusal| Err(Close(format!("a Produce with acks=0 was refused: {refusal}"))))
+    first_refusal.map_or(Ok(HandledRequest::Nothing), |refusal| {
+        Err(CloseConnection(format!("a Produce with acks=0 was refused: {refusal}")))
+    })
 }
 
 #[cfg(test)]

@@ -17,12 +17,12 @@ use kafka_protocol::messages::{
 use oncelog_wire::Api;
 use oncelog_wire::share::ShareResponse;
 
-use super::service::Handled;
-use super::{Call, Close, Ctx, HandlerResult};
+use super::service::HandledRequest;
+use super::{Call, CloseConnection, Ctx, HandlerResult};
 
 /// A response, or `None` if the request has no entry that could carry a code. `Err` closes the connection, because the
 /// request cannot be decoded or has acks=0.
-type ErrorResponse = Result<Option<Handled>, Close>;
+type ErrorResponse = Result<Option<HandledRequest>, CloseConnection>;
 
 type BuildResponse = fn(&Call, i16) -> ErrorResponse;
 
@@ -80,7 +80,7 @@ fn builder(api: Api) -> Option<BuildResponse> {
         Api::ShareGroupHeartbeat => top_level!(ShareGroupHeartbeatResponse::default()),
         Api::ShareFetch | Api::ShareAcknowledge => |call, error_code| {
             let response = ShareResponse { error_code, ..ShareResponse::default() };
-            Ok(Some(Handled::Response(response.write(call.api, call.version))))
+            Ok(Some(HandledRequest::Response(response.write(call.api, call.version))))
         },
         Api::AlterShareGroupOffsets => top_level!(AlterShareGroupOffsetsResponse::default()),
         Api::DeleteShareGroupOffsets => top_level!(DeleteShareGroupOffsetsResponse::default()),

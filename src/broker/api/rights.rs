@@ -13,10 +13,10 @@ use oncelog_engine::Refusal;
 use oncelog_engine::access::{CLUSTER, Operation, Permissions, ResourceType, WILDCARD};
 use oncelog_engine::catalog::ResourceKind;
 use oncelog_runtime::reading::FetchReader;
-use oncelog_runtime::reading::denials::Denial;
+use oncelog_runtime::reading::denials::AclDenial;
 
-use super::ctx::{Call, Close, Codes, Ctx};
-use super::service::Handled;
+use super::ctx::{Call, CloseConnection, Codes, Ctx};
+use super::service::HandledRequest;
 
 /// The error message for a denial, in responses that have a message field.
 pub(super) const DENIED: &str = "Authorization failed.";
@@ -161,7 +161,7 @@ impl Rights<'_> {
             let principal = call.peer.principal();
             let address = call.peer.address;
             let api = call.api.name();
-            reader.record_denial(&Denial { principal, address, api, operation, resource_type, name });
+            reader.record_denial(&AclDenial { principal, address, api, operation, resource_type, name });
         }
         match resource_type {
             ResourceType::Topic => Refusal::TopicAuthorizationFailed,
@@ -175,7 +175,7 @@ impl Rights<'_> {
 }
 
 /// Checks the rights for the request as a whole, and returns the response if it is denied.
-pub(super) fn denial(ctx: &Ctx, call: &Call) -> Result<Option<Handled>, Close> {
+pub(super) fn denial(ctx: &Ctx, call: &Call) -> Result<Option<HandledRequest>, CloseConnection> {
     let rights = call.rights(ctx);
     if rights.are_unrestricted() {
         return Ok(None);

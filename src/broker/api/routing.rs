@@ -6,14 +6,14 @@ use oncelog_config::{Config, Reads};
 use oncelog_engine::Refusal;
 use oncelog_engine::fetch::replicas::REPLICA_VERSION;
 use oncelog_runtime::cluster::ClientRules;
-use oncelog_wire::fetch_response::Writer;
+use oncelog_wire::fetch_response::FetchResponseWriter;
 use oncelog_wire::share::{SharePartition, ShareResponse, SharedRecords};
 use oncelog_wire::{Api, codes};
 
 use super::api_versions::LeaderFacts;
-use super::ctx::{Call, Close};
+use super::ctx::{Call, CloseConnection};
 use super::refused::refused_without_broker;
-use super::service::Handled;
+use super::service::HandledRequest;
 use super::{api_versions, sasl};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -116,7 +116,7 @@ pub(crate) fn answer(
     config: &Config,
     rules: &ClientRules,
     leaders_version: Option<i16>,
-) -> Option<Handled> {
+) -> Option<HandledRequest> {
     let code_of = |refusal| call.code(refusal);
     let answered = match (route(call.api), call.api) {
         (Route::Local, Api::ApiVersions) => {
@@ -137,7 +137,7 @@ pub(crate) fn answer(
 
 /// Returns what a request gets instead of a closed connection when no leader answers it. FindCoordinator needs such an
 /// answer, because aiokafka gives up for good if that request's connection closes.
-pub(crate) fn answer_without_leader(call: &Call) -> Option<Handled> {
+pub(crate) fn answer_without_leader(call: &Call) -> Option<HandledRequest> {
     match (route(call.api), call.api) {
         (_, Api::OffsetFetch) => refuse(call, Refusal::CoordinatorLoadInProgress),
         (Route::Empty, _) | (_, Api::FindCoordinator) => refuse(call, Refusal::CoordinatorNotAvailable),
@@ -147,25 +147,25 @@ pub(crate) fn answer_without_leader(call: &Call) -> Option<Handled> {
 }
 
 /// Answers a request that has one error code for the whole.
-pub(crate) fn refuse(call: &Call, refusal: Refusal) -> Option<Handled> {
+pub(crate) fn refuse(call: &Call, refusal: Refusal) -> Option<HandledRequest> {
     refused_without_broker(call, call.code(refusal)).unwrap_or_else(|close| Some(close.into()))
 }
 
 /// A request within a session may list few of its partitions, so the client must first send a full one.
-fn fetch(call: &Call) -> Result<Option<Handled>, Close> {
+fn fetch(call: &Call) -> Result<Option<HandledRequest>, CloseConnection> {
     let request: FetchRequest = call.decode()?;
     let whole = match request {
         FetchRequest { session_epoch: 1.., .. } => {
-            Writer::refusal(call.version, call.code(Refusal::FetchSessionIdNotFound))
+            FetchResponseWriter::refusal(call.version, call.code(Refusal::FetchSessionIdNotFound))
         }
-        FetchRequest { topics, .. } if topics.is_empty() => Writer::begin(call.version, 0, 0, 0).end(),
+        FetchRequest { topics, .. } if topics.is_empty() => FetchResponseWriter::begin(call.version, 0, 0, 0).end(),
         FetchRequest { .. } => return refused_without_broker(call, call.code(Refusal::NotLeaderOrFollower)),
     };
-    Ok(Some(Handled::Response(whole)))
+    Ok(Some(HandledRequest::Response(whole)))
 }
 
 /// Java refreshes its metadata only for the error of a partition.
-fn share(call: &Call) -> Result<Handled, Close> {
+fn share(call: &Call) -> Result<HandledRequest, CloseConnection> {
     let request = super::share_fetch::decode(call)?;
     let error_code = call.code(Refusal::NotLeaderOrFollower);
     let partition = |SharePartition { index, .. }| SharedRecords { index, error_code, ..SharedRecords::default() };
@@ -175,5 +175,5 @@ fn share(call: &Call) -> Result<Handled, Close> {
     } else {
         ShareResponse { error_code: call.code(Refusal::ShareSessionNotFound), ..ShareResponse::default() }
     };
-    Ok(Handled::Response(response.write(call.api, call.version)))
+    Ok(HandledRequest::Response(response.write(call.api, call.version)))
 }

@@ -16,7 +16,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 use oncelog_auth::scram::credential_from_salted;
-use oncelog_engine::access::{Access, CredentialChange, ScramCredential, ScramMechanism};
+use oncelog_engine::access::{AccessRules, CredentialChange, ScramCredential, ScramMechanism};
 use oncelog_engine::{Refusal, SortedMap, SortedSet};
 
 use super::acls::{EntryError, check_size, explained, not_stored};
@@ -89,7 +89,7 @@ fn refuse<T>((refusal, why): Reason) -> Result<T, EntryError> {
     Err((refusal, why.into()))
 }
 
-fn described(access: &Access, user: &str) -> Result<Vec<CredentialInfo>, EntryError> {
+fn described(access: &AccessRules, user: &str) -> Result<Vec<CredentialInfo>, EntryError> {
     let credentials = access.credentials(user).map(|(mechanism, credential)| {
         CredentialInfo::default().with_mechanism(mechanism.code()).with_iterations(credential.iterations.cast_signed())
     });

@@ -4,20 +4,20 @@ use oncelog_config::{ListenerName, Mechanism};
 use oncelog_engine::TransactionalId;
 use oncelog_engine::access::Principal;
 use oncelog_engine::coordinator::clients::TxnClient;
-use oncelog_engine::txn::late::{Tick, UNKNOWN};
+use oncelog_engine::txn::late::{EventTick, UNKNOWN};
 use oncelog_runtime::audit::ConsumerGuard;
 use oncelog_runtime::broker::share_groups::SessionsGuard;
-use oncelog_runtime::clients::Connection;
-use oncelog_runtime::cluster::Login;
-use oncelog_runtime::reading::log_reads::Transfer;
-use oncelog_runtime::scheduler::rounds::{Placement, Rounds};
+use oncelog_runtime::clients::ClientConnection;
+use oncelog_runtime::cluster::LoginMethod;
+use oncelog_runtime::reading::log_reads::FileTransfer;
+use oncelog_runtime::scheduler::rounds::{ConnectionPlacement, RoundQueue};
 use oncelog_wire::Api;
-use oncelog_wire::fetch_response::Payload;
+use oncelog_wire::fetch_response::FetchPayload;
 
-use super::presence::Presence;
+use super::presence::ClientPresence;
 use super::reservation::MemoryReservation;
 use super::stuck_producer::AwaitedOffsets;
-use super::throttle::Mute;
+use super::throttle::ConnectionMute;
 use super::waiting_member::LastMember;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -30,7 +30,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 /// A request in a supported version, whose body has passed [`oncelog_wire::guard`].
 #[derive(Debug, Clone)]
-pub struct Incoming {
+pub struct IncomingRequest {
     pub api: Api,
     pub version: i16,
     pub correlation_id: i32,
@@ -43,7 +43,7 @@ pub struct Incoming {
 
 /// The client of a connection.
 #[derive(Debug, Clone)]
-pub struct Peer {
+pub struct ClientPeer {
     pub address: SocketAddr,
     pub listener: ListenerName,
     /// A connection number that is unique within this process.
@@ -60,15 +60,15 @@ pub(crate) const MAX_REMEMBERED_ID_BYTES: usize = 256;
 /// What the requests of one connection leave for later ones.
 #[derive(Debug, Default)]
 pub struct ConnectionState {
-    pub mute: Mute,
-    pub presence: Presence,
-    pub placement: Arc<Placement>,
+    pub mute: ConnectionMute,
+    pub presence: ClientPresence,
+    pub placement: Arc<ConnectionPlacement>,
     /// The memory of the request in progress, if it may wait. Such a request is the only one of its connection.
     pub reservation: Mutex<Weak<MemoryReservation>>,
     /// The name and version of the client's software, from its first ApiVersions request that has them.
     pub software: OnceLock<(String, String)>,
     /// Its entry in the list of clients. A tunnel has none, because its follower lists the client.
-    pub listed: OnceLock<Arc<Connection>>,
+    pub listed: OnceLock<Arc<ClientConnection>>,
     /// The client as its first transactional request named it. Later requests rarely use another client id.
     pub txn_client: OnceLock<Arc<TxnClient>>,
     /// The first transactional id that it named, which later requests share.
@@ -80,7 +80,7 @@ pub struct ConnectionState {
     /// Set once the client has fetched on this connection, or has committed on it as a consumer.
     pub consumer: OnceLock<ConsumerGuard>,
     pub sent_away: Mutex<oncelog_engine::fetch::replicas::SentAway>,
-    pub uncounted: Mutex<oncelog_engine::fetch::uncounted::Uncounted>,
+    pub uncounted: Mutex<oncelog_engine::fetch::uncounted::UncountedFetches>,
     /// The SASL mechanism of its login, or the word for a certificate. An anonymous client has none.
     pub credential: OnceLock<&'static str>,
     /// Whether its latest request changes passwords, and so may delete its own user.
@@ -89,10 +89,10 @@ pub struct ConnectionState {
     pub has_refused_produce: OnceLock<()>,
 }
 
-impl Peer {
-    /// How the client has got its principal, as in [`Login::credential`].
+impl ClientPeer {
+    /// How the client has got its principal, as in [`LoginMethod::credential`].
     pub fn credential(&self) -> &'static str {
-        self.state.credential.get().copied().unwrap_or(Login::ANONYMOUS)
+        self.state.credential.get().copied().unwrap_or(LoginMethod::ANONYMOUS)
     }
 
     /// Returns the user whose password the client has given.
@@ -109,13 +109,13 @@ impl Peer {
 
 /// What `net` does about a request that has been handled.
 #[derive(Debug)]
-pub enum Handled {
+pub enum HandledRequest {
     /// The response body, in pieces that are written without copying. `net` prepends the length and the header.
     Response(Vec<Bytes>),
     /// A body so short that it is cheaper to copy it after its header.
     Short(Vec<u8>),
     /// A Fetch response with some records still in their segment files.
-    WithFiles(Vec<Piece>),
+    WithFiles(Vec<ResponsePiece>),
     /// No response is sent, because the request is a Produce with acks=0 (V-135), or its client has left (V-134).
     Nothing,
     /// Closes the connection after the earlier responses are written, and logs the reason. Examples are a body that
@@ -126,10 +126,10 @@ pub enum Handled {
 /// The reason for a close that stands in for a retriable error. The request has its own line in the log.
 pub(crate) const MAY_BE_LATE: &str = "a request may be late, so its client must send it again";
 
-/// See [`Handled::Short`].
+/// See [`HandledRequest::Short`].
 pub(crate) const SHORT_RESPONSE_BYTES: usize = 512;
 
-impl Handled {
+impl HandledRequest {
     pub(crate) fn of_body(body: Vec<u8>) -> Self {
         if body.len() <= SHORT_RESPONSE_BYTES { Self::Short(body) } else { Self::Response(vec![body.into()]) }
     }
@@ -144,8 +144,8 @@ impl Handled {
     }
 }
 
-impl From<Vec<Piece>> for Handled {
-    fn from(pieces: Vec<Piece>) -> Self {
+impl From<Vec<ResponsePiece>> for HandledRequest {
+    fn from(pieces: Vec<ResponsePiece>) -> Self {
         let in_memory: Option<Vec<Bytes>> = pieces.iter().map(|piece| piece.in_memory().cloned()).collect();
         in_memory.map_or(Self::WithFiles(pieces), Self::Response)
     }
@@ -153,19 +153,19 @@ impl From<Vec<Piece>> for Handled {
 
 /// A piece of a response.
 #[derive(Debug)]
-pub enum Piece {
+pub enum ResponsePiece {
     Bytes(Bytes),
     /// Batches in a segment file.
-    File(Transfer),
+    File(FileTransfer),
 }
 
-impl From<Bytes> for Piece {
+impl From<Bytes> for ResponsePiece {
     fn from(bytes: Bytes) -> Self {
         Self::Bytes(bytes)
     }
 }
 
-impl Payload for Piece {
+impl FetchPayload for ResponsePiece {
     fn size(&self) -> usize {
         match self {
             Self::Bytes(bytes) => bytes.len(),
@@ -182,23 +182,23 @@ impl Payload for Piece {
 }
 
 /// A running handler. It is dropped when the client disconnects, so it must be cancel-safe.
-pub type HandlerFuture = Pin<Box<dyn Future<Output = Handled> + Send>>;
+pub type HandlerFuture = Pin<Box<dyn Future<Output = HandledRequest> + Send>>;
 
-pub trait Service: Send + Sync + 'static {
+pub trait RequestService: Send + Sync + 'static {
     /// Starts a request. The futures of a connection are first polled at once and in request order, so messages that
     /// they send to an owner before their first wait arrive in that order (V-133).
-    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture;
+    fn call(&self, peer: &Arc<ClientPeer>, request: IncomingRequest) -> HandlerFuture;
 
     /// Refuses an oversized Produce request whose records [`oncelog_wire::skim`] has discarded.
-    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture;
+    fn refuse_long(&self, peer: &Arc<ClientPeer>, request: IncomingRequest) -> HandlerFuture;
 
     /// The rounds that run connections with small requests. Without them, each runs on its own task.
-    fn rounds(&self) -> Option<&Arc<Rounds>> {
+    fn rounds(&self) -> Option<&Arc<RoundQueue>> {
         None
     }
 
     /// Resolves with the reason once the connection must close, so that its client looks for its brokers again.
-    fn cut_off<'a>(&'a self, _peer: &'a Peer) -> Option<Pin<Box<dyn Future<Output = String> + Send + 'a>>> {
+    fn cut_off<'a>(&'a self, _peer: &'a ClientPeer) -> Option<Pin<Box<dyn Future<Output = String> + Send + 'a>>> {
         None
     }
 
@@ -224,7 +224,7 @@ pub trait Service: Send + Sync + 'static {
     }
 
     /// No further request of this connection follows.
-    fn closed(&self, _peer: &Peer) {}
+    fn closed(&self, _peer: &ClientPeer) {}
 
     /// Whether any request is waiting for memory that unwritten responses hold.
     fn has_memory_waiters(&self) -> bool {
@@ -237,7 +237,7 @@ pub trait Service: Send + Sync + 'static {
     }
 
     /// Returns the age of a connection that opens now, for the rule on late requests.
-    fn take_tick(&self) -> Tick {
+    fn take_tick(&self) -> EventTick {
         UNKNOWN
     }
 }

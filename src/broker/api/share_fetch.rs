@@ -14,16 +14,16 @@ mod take;
 use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 
 use oncelog_engine::access::Operation;
-use oncelog_engine::activity::Activity;
-use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
+use oncelog_engine::activity::ClientActivity;
+use oncelog_engine::coordinator::share_fetches::{BegunShareFetch, SessionRequest};
 use oncelog_engine::group::share::SessionKey;
 use oncelog_engine::group::share::{AckBatch, SessionEpoch, is_valid_id};
 use oncelog_engine::{PartitionId, Refusal, SortedMap, TopicId};
 use oncelog_wire::Api;
 use oncelog_wire::share::{ShareLimits, ShareRequest, ShareResponse, SharedRecords};
 
-use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
-use super::service::Handled;
+use super::ctx::{Call, CloseConnection, Codes, Ctx, HandlerResult};
+use super::service::HandledRequest;
 use super::throttle::FetchQuota;
 use super::topic_keys::Named;
 use take::{Taken, Taker};
@@ -45,10 +45,10 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         let refusal = if refusal == Refusal::NotCoordinator { Refusal::ShareSessionNotFound } else { refusal };
         ShareResponse { error_code: Codes::new(ctx, call).of(Some(refusal)), ..ShareResponse::default() }
     });
-    Ok(Handled::Response(response.write(call.api, call.version)))
+    Ok(HandledRequest::Response(response.write(call.api, call.version)))
 }
 
-pub(super) fn decode(call: &Call) -> Result<ShareRequest, Close> {
+pub(super) fn decode(call: &Call) -> Result<ShareRequest, CloseConnection> {
     if call.api == Api::ShareFetch {
         call.decode::<ShareFetchRequest>().map(Into::into)
     } else {
@@ -64,7 +64,7 @@ async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareRes
     }
     let mut results = Results::new();
     let (session, acked) = session_request(ctx, call, request, &mut results);
-    let Begun { acks, ticket, view } = ctx.broker.begin_share_request(session).await?;
+    let BegunShareFetch { acks, ticket, view } = ctx.broker.begin_share_request(session).await?;
     for (name, result) in acked.into_iter().zip(acks) {
         results.entry(name).or_default().ack_refusal = result.err();
     }
@@ -165,7 +165,7 @@ fn add_taken(ctx: &Ctx, call: &Call, taken: Vec<(PartitionId, Result<Taken, Refu
             Ok(taken) => {
                 ctx.broker.metrics().topic(&topic.name).fetched(u64::try_from(taken.records.len()).unwrap_or(0));
                 if !taken.records.is_empty() {
-                    call.note_topic(ctx.broker.reader(), topic, Activity::read);
+                    call.note_topic(ctx.broker.reader(), topic, ClientActivity::read);
                 }
                 result.taken = taken;
             }

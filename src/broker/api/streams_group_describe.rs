@@ -5,7 +5,7 @@ use kafka_protocol::messages::streams_group_describe_response::{self as wire, De
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::group::streams::{
-    ASSIGNOR, Endpoint, InternalTopic, StreamsGroup, StreamsMember, Subtopology, Task, TaskIds, TaskLists,
+    ASSIGNOR, InternalTopic, QueryEndpoint, StreamsGroup, StreamsMember, StreamsTask, Subtopology, TaskIds, TaskLists,
 };
 use oncelog_engine::{GroupId, Refusal, SortedMap, SortedSet, TopicName};
 
@@ -97,11 +97,11 @@ fn subtopology(group: &StreamsGroup, stated: &Subtopology) -> wire::Subtopology 
 }
 
 fn member(group: &StreamsGroup, member: &StreamsMember) -> wire::Member {
-    let offset = |(task, offset): (&Task, &i64)| {
+    let offset = |(task, offset): (&StreamsTask, &i64)| {
         let id = text(&group.topology().subtopologies.get(task.subtopology)?.id);
         Some(wire::TaskOffset::default().with_subtopology_id(id).with_partition(task.partition).with_offset(*offset))
     };
-    let offsets = |all: &SortedMap<Task, i64>| all.iter().filter_map(offset).collect();
+    let offsets = |all: &SortedMap<StreamsTask, i64>| all.iter().filter_map(offset).collect();
     let task_ids = |TaskIds { subtopology, partitions }| {
         wire::TaskIds::default().with_subtopology_id(subtopology.into()).with_partitions(partitions)
     };
@@ -110,7 +110,7 @@ fn member(group: &StreamsGroup, member: &StreamsMember) -> wire::Member {
             .with_active_tasks(active.into_iter().map(task_ids).collect())
             .with_standby_tasks(standby.into_iter().map(task_ids).collect())
     };
-    let endpoint = |own: &Endpoint| wire::Endpoint::default().with_host(text(&own.host)).with_port(own.port);
+    let endpoint = |own: &QueryEndpoint| wire::Endpoint::default().with_host(text(&own.host)).with_port(own.port);
     wire::Member::default()
         .with_member_id(text(member.id.as_str()))
         .with_member_epoch(member.epoch)

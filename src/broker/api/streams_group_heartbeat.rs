@@ -9,10 +9,10 @@ use kafka_protocol::messages::{
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::group::GroupType;
-use oncelog_engine::group::epochs::{HeartbeatError, Sender};
+use oncelog_engine::group::epochs::{HeartbeatError, HeartbeatSender};
 use oncelog_engine::group::streams::{
-    Copartitioned, Creation, Endpoint, InternalTopic, OwnedTasks, StatedTopology, StreamsGroup, StreamsReply,
-    StreamsRequest, Subtopology, TaskIds, TaskOffset, Topology,
+    CopartitionedTopics, InternalTopic, OwnedTasks, QueryEndpoint, StatedTopology, StreamsGroup, StreamsReply,
+    StreamsRequest, Subtopology, TaskIds, TaskOffset, TopicCreation, Topology,
 };
 use oncelog_engine::{GroupId, Refusal, SortedMap, SortedSet, TopicName};
 
@@ -86,7 +86,7 @@ fn heartbeat(call: &Call, request: StreamsGroupHeartbeatRequest) -> Result<Strea
     };
     let offsets = |all: Vec<request::TaskOffset>| all.into_iter().map(offset).collect();
     Ok(StreamsRequest {
-        sender: Sender {
+        sender: HeartbeatSender {
             member: convert::member(&request.member_id),
             epoch: request.member_epoch,
             instance: convert::instance(request.instance_id.as_ref()),
@@ -98,13 +98,13 @@ fn heartbeat(call: &Call, request: StreamsGroupHeartbeatRequest) -> Result<Strea
         topology: request.topology.map(topology).transpose()?.map(Arc::new),
         owned,
         process: request.process_id.as_deref().map(Arc::from),
-        endpoint: request.user_endpoint.map(|own| Endpoint { host: own.host.to_string(), port: own.port }),
+        endpoint: request.user_endpoint.map(|own| QueryEndpoint { host: own.host.to_string(), port: own.port }),
         tags: request.client_tags.map(|tags| pairs(&tags).into()),
         offsets: request.task_offsets.map(offsets),
         end_offsets: request.task_end_offsets.map(offsets),
         endpoint_epoch: request.endpoint_information_epoch,
         shuts_down: request.shutdown_application,
-        creation: Creation::NotTried,
+        creation: TopicCreation::NotTried,
     })
 }
 
@@ -123,7 +123,7 @@ fn topology(request::Topology { epoch, subtopologies, .. }: request::Topology) -
         replication_factor: topic.replication_factor,
         configs: pairs(&topic.topic_configs),
     };
-    let group = |group: request::CopartitionGroup| Copartitioned {
+    let group = |group: request::CopartitionGroup| CopartitionedTopics {
         sources: group.source_topics,
         repartition_sources: group.repartition_source_topics,
     };

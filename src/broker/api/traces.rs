@@ -2,23 +2,23 @@
 
 use std::sync::Arc;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::{Producer, Refusal};
 
-use super::service::{Handled, HandlerFuture, Incoming, Peer};
+use super::service::{ClientPeer, HandledRequest, HandlerFuture, IncomingRequest};
 
-pub trait Traces: Send + Sync + 'static {
+pub trait RequestTracer: Send + Sync + 'static {
     /// Begins a trace, or returns `None` if this request is not traced.
-    fn request(&self, peer: &Peer, request: &Incoming) -> Option<Arc<dyn Trace>>;
+    fn request(&self, peer: &ClientPeer, request: &IncomingRequest) -> Option<Arc<dyn RequestTrace>>;
 }
 
 /// The trace of one request. It ends on drop, without a response if the client has disconnected.
-pub trait Trace: Send + Sync {
+pub trait RequestTrace: Send + Sync {
     /// Wraps the handler's future so that its log lines belong to the trace.
     fn follow(&self, work: HandlerFuture) -> HandlerFuture;
     /// Records a fact about the request. This must not block.
     fn record(&self, fact: TraceFact<'_>);
-    fn responded(&self, handled: &Handled);
+    fn responded(&self, handled: &HandledRequest);
 }
 
 /// A fact that a handler has learned about its request.
@@ -36,7 +36,7 @@ pub enum TraceFact<'a> {
     },
     /// A batch that passed validation. `bytes` is the whole batch, including its header.
     Batch {
-        header: &'a Header,
+        header: &'a BatchHeader,
         bytes: &'a [u8],
     },
     /// The request, or a part of it, was refused.

@@ -8,7 +8,7 @@ use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::ConsumerOffset;
-use oncelog_engine::txn::late::Fingerprint;
+use oncelog_engine::txn::late::RequestFingerprint;
 use oncelog_engine::{GroupId, Outcome, PartitionId, Refusal};
 use oncelog_runtime::messages::{StageOffsets, TxnSender};
 use oncelog_wire::codes::is_retriable;
@@ -29,7 +29,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let mut entries = CommitEntries::check(ctx, call, named(call, &request.topics));
     let prints = || {
         let offsets = named(call, &request.topics).map(|one| (one.topic, one.index, one.offset));
-        vec![Fingerprint::of((call.api.key(), request.transactional_id.as_str()), offsets)]
+        vec![RequestFingerprint::of((call.api.key(), request.transactional_id.as_str()), offsets)]
     };
     let sender = late::sender(ctx, call, &prints);
     let mut verdict = match entries.take_accepted() {

@@ -10,7 +10,7 @@ use kafka_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
 use oncelog_engine::{Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet};
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::ChangeAuthor;
 
 use super::convert::producer;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
@@ -64,7 +64,7 @@ fn named<'a>(catalog: &'a Catalog, marker: &'a WritableTxnMarker) -> impl Iterat
 
 async fn write(
     ctx: &Ctx,
-    by: &Author,
+    by: &ChangeAuthor,
     kind: Kind,
     parts: Vec<PartitionId>,
 ) -> Vec<((Kind, PartitionId), Result<(), Refusal>)> {

@@ -10,9 +10,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 
 use oncelog_engine::SortedMap;
-use oncelog_engine::quota::Usage;
+use oncelog_engine::quota::QuotaUsage;
 
-use crate::api::service::Peer;
+use crate::api::service::ClientPeer;
 
 /// An unauthenticated connection is not closed to make room for another before it is this old.
 const GRACE: Duration = Duration::from_millis(250);
@@ -52,13 +52,13 @@ impl Drop for AddressPermit {
 /// Measures new connections against a rate, with the allowance for bursts that quotas have.
 pub(super) struct ConnectionRate {
     per_second: i64,
-    usage: Mutex<Usage>,
+    usage: Mutex<QuotaUsage>,
     began: Instant,
 }
 
 impl ConnectionRate {
     pub(super) fn new(per_second: i64, burst_ms: i64) -> Self {
-        Self { per_second, usage: Mutex::new(Usage::new(burst_ms)), began: Instant::now() }
+        Self { per_second, usage: Mutex::new(QuotaUsage::new(burst_ms)), began: Instant::now() }
     }
 
     /// Counts a connection, and returns how long it must wait.
@@ -104,7 +104,7 @@ impl LoginSlots {
 
     /// Takes a slot. If none is free, the origin with the most slots loses its oldest connection that is not spared, so
     /// silent connections cannot keep others out.
-    pub(super) async fn acquire(self: &Arc<Self>, peer: &Peer) -> LoginSlot {
+    pub(super) async fn acquire(self: &Arc<Self>, peer: &ClientPeer) -> LoginSlot {
         let mut acquire = std::pin::pin!(Arc::clone(&self.permits).acquire_owned());
         let permit = loop {
             let retry_at = if self.permits.available_permits() == 0 { self.displace() } else { Instant::now() };
@@ -174,7 +174,7 @@ mod tests {
         let enter = async |host, connection| {
             let (address, principal) = (([192, 0, 2, host], 1).into(), Principal::anonymous());
             slots
-                .acquire(&Peer {
+                .acquire(&ClientPeer {
                     address,
                     listener: ListenerName::External,
                     connection,

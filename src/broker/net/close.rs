@@ -1,12 +1,12 @@
 //! The reasons for closing a connection, and the rate-limited log that reports them.
 
 use oncelog_auth::AuthError;
-use oncelog_config::{Mechanism, Protocol};
+use oncelog_config::{Mechanism, SecurityProtocol};
 use oncelog_metrics::ConnectionRefusal;
 use oncelog_wire::frame::FrameError;
 use oncelog_wire::{Api, Malformed};
 
-use crate::api::service::{MAY_BE_LATE, Peer};
+use crate::api::service::{ClientPeer, MAY_BE_LATE};
 use parking_lot::Mutex;
 use rustix::io::Errno;
 use std::borrow::Cow;
@@ -47,7 +47,7 @@ pub enum CloseReason {
         "{api} from client {client:?} has too many entries or too long names for memory.decoding_bytes; send it in parts, or give the broker more memory"
     )]
     TooLarge { api: Api, client: String },
-    /// A handler returned [`crate::api::service::Handled::Close`], or the rest of a response cannot be read from its
+    /// A handler returned [`crate::api::service::HandledRequest::Close`], or the rest of a response cannot be read from its
     /// file.
     #[error("{0}")]
     Refused(Cow<'static, str>),
@@ -134,7 +134,7 @@ struct LogWindow {
 }
 
 impl ConnectionLog {
-    pub(super) fn connection_ended(&self, peer: &Peer, reason: &CloseReason) {
+    pub(super) fn connection_ended(&self, peer: &ClientPeer, reason: &CloseReason) {
         let listener = peer.listener.as_str();
         let address = peer.address;
         let cause = reason.cause();
@@ -151,7 +151,7 @@ impl ConnectionLog {
         }
     }
 
-    pub(super) fn long_request(&self, peer: &Peer, bytes: usize, limit: usize) {
+    pub(super) fn long_request(&self, peer: &ClientPeer, bytes: usize, limit: usize) {
         if let Some(silenced) = self.should_log("long_request", Instant::now()) {
             let listener = peer.listener.as_str();
             let address = peer.address;
@@ -201,12 +201,12 @@ impl ConnectionLog {
 pub enum ConnectionDenial {
     /// Either side refused the TLS handshake.
     #[error("the TLS handshake failed: {why} (this listener's security.protocol is {})", .protocol.as_str())]
-    Tls { why: String, protocol: Protocol },
+    Tls { why: String, protocol: SecurityProtocol },
     #[error("a TLS handshake on a listener without TLS; the client's security.protocol must be SASL_PLAINTEXT here")]
     UnexpectedTls,
     /// Another request arrived instead of SaslHandshake (S-803).
     #[error("{api} was sent before authentication; the client's security.protocol must be {} here", .protocol.as_str())]
-    Unauthenticated { api: Api, protocol: Protocol },
+    Unauthenticated { api: Api, protocol: SecurityProtocol },
     /// The request is not valid in this state of the exchange (S-804).
     #[error("{0} does not fit at this point of the SASL exchange")]
     OutOfOrder(Api),

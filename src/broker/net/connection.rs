@@ -1,12 +1,12 @@
 //! Runs one connection: its reading and writing halves, its idle timeout, and the draining of requests at its close.
 
 use super::close::{CloseReason, ConnectionDenial};
-use super::listener::Network;
+use super::listener::NetworkState;
 use super::pipeline::Pipeline;
 use super::requests::{self, FrameReader};
 use super::responses::{self, ResponseWriter};
 use super::session::SaslSession;
-use crate::api::service::Peer;
+use crate::api::service::ClientPeer;
 use oncelog_runtime::waiting::futures::{unless, when_woken};
 use parking_lot::Mutex;
 use std::future::poll_fn;
@@ -55,8 +55,8 @@ pub(super) async fn run<R, W>(
     read: R,
     write: ResponseWriter<W>,
     session: Option<&mut SaslSession<'_>>,
-    peer: &Arc<Peer>,
-    net: &Network,
+    peer: &Arc<ClientPeer>,
+    net: &NetworkState,
     shutdown: watch::Receiver<bool>,
 ) -> CloseReason
 where
@@ -109,13 +109,13 @@ where
     }
 }
 
-async fn user_deleted(peer: &Peer, net: &Network) {
+async fn user_deleted(peer: &ClientPeer, net: &NetworkState) {
     let Some(user) = peer.password_user() else { return std::future::pending().await };
     net.service.user_deleted(user).await;
 }
 
 /// A user who deletes itself gets the response. Any other request is dropped, because a Fetch may wait for later records.
-fn after_deletion(peer: &Peer) -> CloseReason {
+fn after_deletion(peer: &ClientPeer) -> CloseReason {
     let denial = ConnectionDenial::UserDeleted;
     if peer.state.changes_users.load(Ordering::Relaxed) {
         denial.into()

@@ -2,7 +2,7 @@
 
 use oncelog_config::ListenerName;
 use oncelog_engine::access::Principal;
-use oncelog_engine::txn::late::Liveness;
+use oncelog_engine::txn::late::ConnectionLiveness;
 use oncelog_runtime::waiting::futures::noting_wait;
 
 use super::admission::{AddressCounts, AddressPermit, ConnectionRate, LoginSlot, LoginSlots};
@@ -10,10 +10,10 @@ use super::budget::RequestBudget;
 use super::close::{CloseReason, ConnectionDenial, ConnectionLog};
 use super::connection;
 use super::limits::NetLimits;
-use super::observer::Observer;
+use super::observer::NetworkObserver;
 use super::responses::{ResponseWriter, Socket};
-use super::secured::{PendingConnection, Security};
-use crate::api::service::{Peer, Service};
+use super::secured::{ListenerSecurity, PendingConnection};
+use crate::api::service::{ClientPeer, RequestService};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -29,9 +29,9 @@ use tokio::time::Instant;
 pub(super) type ConnectionPermit = [Option<OwnedSemaphorePermit>; 2];
 
 /// The state that all listeners share.
-pub struct Network {
-    pub(super) service: Arc<dyn Service>,
-    pub(super) observer: Arc<dyn Observer>,
+pub struct NetworkState {
+    pub(super) service: Arc<dyn RequestService>,
+    pub(super) observer: Arc<dyn NetworkObserver>,
     pub(super) limits: NetLimits,
     pub(super) budget: RequestBudget,
     pub(super) log: ConnectionLog,
@@ -44,8 +44,8 @@ pub struct Network {
     login_slots: Arc<LoginSlots>,
 }
 
-impl Network {
-    pub fn new(service: Arc<dyn Service>, observer: Arc<dyn Observer>, limits: NetLimits) -> Arc<Self> {
+impl NetworkState {
+    pub fn new(service: Arc<dyn RequestService>, observer: Arc<dyn NetworkObserver>, limits: NetLimits) -> Arc<Self> {
         let of_listeners = limits.rates_of_listeners.iter().map(|(name, rate)| (Some(name.clone()), *rate));
         let rates = of_listeners.chain([(None, limits.config.max_connections_per_second)]);
         Arc::new(Self {
@@ -69,10 +69,10 @@ impl Network {
         })
     }
 
-    pub(super) fn peer(&self, stream: &TcpStream, address: SocketAddr, listener: &ListenerName) -> Arc<Peer> {
+    pub(super) fn peer(&self, stream: &TcpStream, address: SocketAddr, listener: &ListenerName) -> Arc<ClientPeer> {
         let connection = self.connections.fetch_add(1, Ordering::Relaxed);
         let local_port = stream.local_addr().map_or(0, |local| local.port());
-        Arc::new(Peer {
+        Arc::new(ClientPeer {
             address,
             listener: listener.clone(),
             connection,
@@ -116,7 +116,7 @@ impl Network {
         }
     }
 
-    fn closed(&self, peer: &Peer, reason: &CloseReason) {
+    fn closed(&self, peer: &ClientPeer, reason: &CloseReason) {
         self.log.connection_ended(peer, reason);
         self.observer.closed(peer, reason);
         self.service.closed(peer);
@@ -132,8 +132,9 @@ impl Network {
         principal: Principal,
     ) {
         let connection = self.connections.fetch_add(1, Ordering::Relaxed);
-        let peer = Arc::new(Peer { address, listener, connection, local_port: 0, principal, state: Arc::default() });
-        *peer.state.presence.liveness() = Liveness::opened(self.service.take_tick());
+        let peer =
+            Arc::new(ClientPeer { address, listener, connection, local_port: 0, principal, state: Arc::default() });
+        *peer.state.presence.liveness() = ConnectionLiveness::opened(self.service.take_tick());
         let (_never, shutdown) = watch::channel(false);
         let (read, stream) = tokio::io::split(stream);
         let reason = connection::run(read, ResponseWriter { stream, socket: None }, None, &peer, self, shutdown).await;
@@ -150,8 +151,8 @@ impl Network {
 pub async fn serve(
     listener: TcpListener,
     name: ListenerName,
-    security: Security,
-    net: Arc<Network>,
+    security: ListenerSecurity,
+    net: Arc<NetworkState>,
     mut shutdown: watch::Receiver<bool>,
 ) {
     let security = Arc::new(security);
@@ -204,7 +205,7 @@ pub(super) async fn stopped(shutdown: &mut watch::Receiver<bool>) {
 
 struct AcceptedConnection {
     stream: TcpStream,
-    peer: Arc<Peer>,
+    peer: Arc<ClientPeer>,
     slot: ConnectionSlot,
     _address_permit: AddressPermit,
 }
@@ -222,14 +223,14 @@ enum ConnectionSlot {
 async fn accept(
     listener: &TcpListener,
     name: &ListenerName,
-    security: &Security,
-    net: &Network,
+    security: &ListenerSecurity,
+    net: &NetworkState,
 ) -> io::Result<AcceptedConnection> {
     loop {
         let (stream, address) = listener.accept().await?;
         let stream = net.register(stream)?;
         let peer = net.peer(&stream, address, name);
-        *peer.state.presence.liveness() = Liveness::opened(net.service.take_tick());
+        *peer.state.presence.liveness() = ConnectionLiveness::opened(net.service.take_tick());
         let limit = net.limits.of_address(address.ip());
         let Some(address_permit) = net.addresses.count(address.ip(), limit) else {
             net.observer.opened(&peer);
@@ -238,11 +239,11 @@ async fn accept(
         };
         net.pace(name).await;
         let slot = match security {
-            Security { tls: None, sasl: None } => {
+            ListenerSecurity { tls: None, sasl: None } => {
                 let (permit, has_waited) = noting_wait(net.connection_permit(name)).await;
                 ConnectionSlot::Admitted { permit, has_waited }
             }
-            Security { .. } => ConnectionSlot::Login(net.login_slots.acquire(&peer).await),
+            ListenerSecurity { .. } => ConnectionSlot::Login(net.login_slots.acquire(&peer).await),
         };
         return Ok(AcceptedConnection { stream, peer, slot, _address_permit: address_permit });
     }
@@ -251,8 +252,8 @@ async fn accept(
 /// Serves one connection and reports why it closed.
 async fn serve_connection(
     accepted: AcceptedConnection,
-    security: Arc<Security>,
-    net: Arc<Network>,
+    security: Arc<ListenerSecurity>,
+    net: Arc<NetworkState>,
     shutdown: watch::Receiver<bool>,
 ) {
     let stream = accepted.stream;

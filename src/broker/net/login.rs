@@ -12,18 +12,18 @@ use oncelog_wire::frame::{self, FrameError, FrameKind};
 use oncelog_wire::{Api, header};
 
 use super::close::{CloseReason, ConnectionDenial};
-use super::listener::Network;
+use super::listener::NetworkState;
 use super::requests;
 use super::session::SaslSession;
-use crate::api::service::{Handled, Peer};
+use crate::api::service::{ClientPeer, HandledRequest};
 
 /// How many ApiVersions requests a client may send to find a supported version (S-803).
 const VERSION_TRIES: u8 = 4;
 
 struct Login<'a, S> {
     stream: &'a mut S,
-    peer: &'a Arc<Peer>,
-    net: &'a Network,
+    peer: &'a Arc<ClientPeer>,
+    net: &'a NetworkState,
     version_tries: u8,
     /// After SaslHandshake v0, messages travel without Kafka's headers (S-805).
     is_raw: bool,
@@ -31,7 +31,7 @@ struct Login<'a, S> {
 
 /// Call this before each SASL message. It waits while requests are held. After that the connection is closed without
 /// an error, which clients would take as final.
-pub(super) async fn check_outage(net: &Network) -> Result<(), CloseReason> {
+pub(super) async fn check_outage(net: &NetworkState) -> Result<(), CloseReason> {
     while !net.service.only_redirects() {
         let Some(released) = net.service.hold() else { return check_credentials(net) };
         released.await;
@@ -40,7 +40,7 @@ pub(super) async fn check_outage(net: &Network) -> Result<(), CloseReason> {
 }
 
 /// Call this before a client is told that its login has failed.
-pub(super) fn check_credentials(net: &Network) -> Result<(), CloseReason> {
+pub(super) fn check_credentials(net: &NetworkState) -> Result<(), CloseReason> {
     net.service.outage().map_or(Ok(()), |why| Err(CloseReason::Refused(why.into())))
 }
 
@@ -48,8 +48,8 @@ pub(super) fn check_credentials(net: &Network) -> Result<(), CloseReason> {
 pub(super) async fn run<S>(
     stream: &mut S,
     session: &mut SaslSession<'_>,
-    peer: &Arc<Peer>,
-    net: &Network,
+    peer: &Arc<ClientPeer>,
+    net: &NetworkState,
 ) -> Result<Principal, CloseReason>
 where
     S: AsyncRead + AsyncWrite + Unpin,
@@ -102,14 +102,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
         denial.map_or(sent, |denial| Err(denial.into()))
     }
 
-    fn versions(&mut self, handled: Handled) -> Result<Bytes, CloseReason> {
+    fn versions(&mut self, handled: HandledRequest) -> Result<Bytes, CloseReason> {
         let body = match handled {
-            Handled::Response(pieces) => pieces.concat(),
-            Handled::Short(body) => body,
-            Handled::WithFiles(_) | Handled::Nothing => {
+            HandledRequest::Response(pieces) => pieces.concat(),
+            HandledRequest::Short(body) => body,
+            HandledRequest::WithFiles(_) | HandledRequest::Nothing => {
                 return Err(CloseReason::Refused("ApiVersions got no response".into()));
             }
-            Handled::Close(why) => return Err(CloseReason::Refused(why)),
+            HandledRequest::Close(why) => return Err(CloseReason::Refused(why)),
         };
         // The error code comes first in every version.
         if body.starts_with(&[0, 0]) {

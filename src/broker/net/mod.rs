@@ -30,12 +30,12 @@ pub mod tunnel;
 
 pub use budget::RequestBudget;
 pub use close::{CloseReason, ConnectionDenial};
-pub use following::Following;
+pub use following::FollowerService;
 pub use limits::NetLimits;
-pub use listener::{Network, serve};
-pub use observer::{NoopObserver, Observer};
-pub use secured::Security;
-pub use session::Sasl;
+pub use listener::{NetworkState, serve};
+pub use observer::{NetworkObserver, NoopObserver};
+pub use secured::ListenerSecurity;
+pub use session::ListenerSasl;
 
 #[cfg(test)]
 mod tests;

@@ -1,18 +1,18 @@
 //! The network events that are reported to metrics.
 
-use oncelog_metrics::{AuthenticationResult, Credential};
+use oncelog_metrics::{AuthenticationResult, CredentialKind};
 use oncelog_wire::Api;
 
 use super::close::CloseReason;
-use crate::api::service::Peer;
+use crate::api::service::ClientPeer;
 use std::time::Duration;
 
 /// Receives network events. The methods run on the connections' tasks, so they must not block.
-pub trait Observer: Send + Sync + 'static {
-    fn opened(&self, _peer: &Peer) {}
-    fn closed(&self, _peer: &Peer, _end: &CloseReason) {}
+pub trait NetworkObserver: Send + Sync + 'static {
+    fn opened(&self, _peer: &ClientPeer) {}
+    fn closed(&self, _peer: &ClientPeer, _end: &CloseReason) {}
     /// A client's credential was checked.
-    fn authenticated(&self, _credential: Credential, _result: AuthenticationResult) {}
+    fn authenticated(&self, _credential: CredentialKind, _result: AuthenticationResult) {}
     fn accept_failed(&self, _listener: &str) {}
     /// A frame waited this long for the memory budget.
     fn queued(&self, _waited: Duration) {}
@@ -25,4 +25,4 @@ pub trait Observer: Send + Sync + 'static {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct NoopObserver;
 
-impl Observer for NoopObserver {}
+impl NetworkObserver for NoopObserver {}

@@ -11,15 +11,15 @@ use std::task::{Context, Poll, Waker};
 use parking_lot::Mutex;
 
 use oncelog_runtime::scheduler::gathering::CommitWaiters;
-use oncelog_runtime::scheduler::rounds::Rounds;
-use oncelog_wire::{Api, Order};
+use oncelog_runtime::scheduler::rounds::RoundQueue;
+use oncelog_wire::{Api, RequestOrder};
 
 use super::requests::ReadyRequest;
 
 /// Both halves run in one task, so the lock is never contended.
 pub(super) struct Pipeline {
     places: usize,
-    rounds: Option<Arc<Rounds>>,
+    rounds: Option<Arc<RoundQueue>>,
     state: Mutex<State>,
 }
 
@@ -43,7 +43,7 @@ fn register(slot: &mut Option<Waker>, context: &Context<'_>) {
 }
 
 impl Pipeline {
-    pub(super) fn new(max_ahead: u32, rounds: Option<Arc<Rounds>>) -> Self {
+    pub(super) fn new(max_ahead: u32, rounds: Option<Arc<RoundQueue>>) -> Self {
         Self { places: usize::try_from(max_ahead).unwrap_or(1).max(1), rounds, state: Mutex::default() }
     }
 
@@ -56,8 +56,8 @@ impl Pipeline {
 
     fn places_of(&self, api: Api) -> usize {
         match api.versions().order {
-            Order::Pipelined => 1,
-            Order::Exclusive => self.places,
+            RequestOrder::Pipelined => 1,
+            RequestOrder::Exclusive => self.places,
         }
     }
 }

@@ -1,20 +1,20 @@
 //! The reading half of a connection: reads frames, validates them and passes them to the writing half.
 
-use oncelog_engine::txn::late::Opening;
+use oncelog_engine::txn::late::ConnectionOpening;
 use oncelog_runtime::waiting::futures::{unless, when_woken, within};
 use oncelog_wire::frame::{self, FrameKind, LENGTH_BYTES};
-use oncelog_wire::skim::{KEPT_BYTES, Skim};
+use oncelog_wire::skim::{KEPT_BYTES, ProduceSkim};
 use oncelog_wire::{Api, Malformed, guard, header, last_requests};
 
 use super::budget::RequestMemory;
 use super::close::CloseReason;
 use super::connection::Activity;
-use super::listener::{Network, stopped};
+use super::listener::{NetworkState, stopped};
 use super::pipeline::Pipeline;
 use super::session::SaslSession;
-use crate::api::presence::Presence;
+use crate::api::presence::ClientPresence;
 use crate::api::reservation::has_reservation;
-use crate::api::service::{Incoming, MAX_REMEMBERED_ID_BYTES, Peer};
+use crate::api::service::{ClientPeer, IncomingRequest, MAX_REMEMBERED_ID_BYTES};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::future::Future;
 use std::mem::take;
@@ -56,7 +56,7 @@ pub(super) struct ReadyRequest {
 pub(super) enum FrameAction {
     /// Passes the request to its handler.
     Dispatch {
-        request: Incoming,
+        request: IncomingRequest,
         memory: RequestMemory,
         /// Whether the request was too long. Its records were discarded, and it must be refused.
         is_long: bool,
@@ -79,7 +79,7 @@ impl FrameAction {
     }
 }
 
-fn outlives_close(request: &Incoming) -> bool {
+fn outlives_close(request: &IncomingRequest) -> bool {
     last_requests::outlives_close(request.api, request.version, &request.body)
 }
 
@@ -99,14 +99,14 @@ fn is_wide(api: Api, length: usize) -> bool {
 pub(super) async fn read<R: AsyncRead + Unpin>(
     mut reader: FrameReader<'_, R>,
     mut session: Option<&mut SaslSession<'_>>,
-    peer: &Peer,
-    net: &Network,
+    peer: &ClientPeer,
+    net: &NetworkState,
     pipeline: &Pipeline,
     mut shutdown: watch::Receiver<bool>,
 ) -> CloseReason {
     let mut last_outlives_close = false;
     if session.is_some() {
-        peer.state.presence.liveness().opening = Opening::Confirmed;
+        peer.state.presence.liveness().opening = ConnectionOpening::Confirmed;
         reader.next_proves = None;
     }
     let mut stopping = pin!(when_woken(stopped(&mut shutdown)));
@@ -129,7 +129,7 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
             let (action, denial) = match (read_request(&mut reader, net, length, kind).await?, &mut session) {
                 // This request is alone in the pipeline, so earlier requests are complete and later ones stay unread.
                 (FrameAction::Dispatch { request, .. }, Some(session)) if SaslSession::handles(request.api) => {
-                    let Incoming { api, version, correlation_id, .. } = request;
+                    let IncomingRequest { api, version, correlation_id, .. } = request;
                     super::login::check_outage(net).await?;
                     let (body, denial) = Box::pin(session.respond(request)).await?;
                     if denial.is_some() {
@@ -160,8 +160,8 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
 /// frame has no memory of the budget yet, and shutdown ends the wait.
 async fn next_frame<R: AsyncRead + Unpin>(
     reader: &mut FrameReader<'_, R>,
-    peer: &Peer,
-    net: &Network,
+    peer: &ClientPeer,
+    net: &NetworkState,
     pipeline: &Pipeline,
 ) -> Result<(usize, FrameKind), CloseReason> {
     while reader.ahead.len() < LENGTH_BYTES {
@@ -189,7 +189,7 @@ async fn next_frame<R: AsyncRead + Unpin>(
 /// Reserves memory for the frame, reads it and checks that it is safe to decode.
 async fn read_request<R: AsyncRead + Unpin>(
     reader: &mut FrameReader<'_, R>,
-    net: &Network,
+    net: &NetworkState,
     length: usize,
     kind: FrameKind,
 ) -> Result<FrameAction, CloseReason> {
@@ -247,8 +247,8 @@ pub(super) fn parse_request(
     version: i16,
     mut body: Bytes,
     usual_client_id: Option<&Arc<str>>,
-    net: &Network,
-) -> Result<(Incoming, guard::BodySize), CloseReason> {
+    net: &NetworkState,
+) -> Result<(IncomingRequest, guard::BodySize), CloseReason> {
     let malformed = |client: Option<&str>, why| CloseReason::Malformed { api, version, client: shorten(client), why };
     let head = header::take_request(api, version, &mut body, usual_client_id).map_err(|why| malformed(None, why))?;
     let passed = guard::check(api, version, &body).map_err(|why| malformed(head.client_id.as_deref(), why))?;
@@ -259,7 +259,8 @@ pub(super) fn parse_request(
     {
         return Err(CloseReason::TooLarge { api, client: shorten(head.client_id.as_deref()) });
     }
-    let request = Incoming { api, version, correlation_id: head.correlation_id, client_id: head.client_id, body };
+    let request =
+        IncomingRequest { api, version, correlation_id: head.correlation_id, client_id: head.client_id, body };
     Ok((request, passed))
 }
 
@@ -285,17 +286,17 @@ pub(super) struct FrameReader<'a, R> {
     /// The first client id, which later requests share.
     client_id: Option<Arc<str>>,
     activity: &'a Activity,
-    presence: &'a Presence,
+    presence: &'a ClientPresence,
     /// Whether the frame that is being read has waited.
     has_waited: bool,
     /// What the next frame shows if it arrives after all earlier ones were answered, until the opening is confirmed.
-    next_proves: Option<Opening>,
+    next_proves: Option<ConnectionOpening>,
     /// When bytes were last read.
     read_at: Instant,
 }
 
 impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
-    pub(super) fn new(stream: R, activity: &'a Activity, presence: &'a Presence) -> Self {
+    pub(super) fn new(stream: R, activity: &'a Activity, presence: &'a ClientPresence) -> Self {
         let (ahead, tiny) = Default::default();
         Self {
             stream,
@@ -306,7 +307,7 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
             activity,
             presence,
             has_waited: false,
-            next_proves: Some(Opening::Unconfirmed),
+            next_proves: Some(ConnectionOpening::Unconfirmed),
             read_at: Instant::now(),
         }
     }
@@ -318,8 +319,8 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         if has_waited {
             self.presence.liveness().opening = proves;
         }
-        let at_least = if api == Api::ApiVersions { Opening::Confirmed } else { Opening::Answered };
-        self.next_proves = (!has_waited || proves != Opening::Confirmed).then_some(proves.max(at_least));
+        let at_least = if api == Api::ApiVersions { ConnectionOpening::Confirmed } else { ConnectionOpening::Answered };
+        self.next_proves = (!has_waited || proves != ConnectionOpening::Confirmed).then_some(proves.max(at_least));
     }
 
     /// Reads once into the read-ahead buffer. This is cancel-safe.
@@ -352,7 +353,7 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
     async fn while_connected<T>(
         &mut self,
         wait: impl Future<Output = T>,
-        read: Option<&Incoming>,
+        read: Option<&IncomingRequest>,
     ) -> Result<T, CloseReason> {
         tokio::pin!(wait);
         let reason = tokio::select! {
@@ -374,7 +375,7 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
     }
 
     /// Goes on after a close only for the sake of a request that outlives it. The writer drops every other request.
-    fn outlive(&self, reason: CloseReason, read: Option<&Incoming>) -> Result<(), CloseReason> {
+    fn outlive(&self, reason: CloseReason, read: Option<&IncomingRequest>) -> Result<(), CloseReason> {
         let has_work = read.is_some_and(outlives_close) || last_requests::any_outlives_close(&self.ahead);
         if !reason.is_hangup() || !has_work {
             return Err(reason);
@@ -430,11 +431,16 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         self.consume(end);
     }
 
-    async fn frame_in_time(&mut self, kind: FrameKind, length: usize, net: &Network) -> Result<BytesMut, CloseReason> {
+    async fn frame_in_time(
+        &mut self,
+        kind: FrameKind,
+        length: usize,
+        net: &NetworkState,
+    ) -> Result<BytesMut, CloseReason> {
         let deadline = || Instant::now() + net.limits.frame_time(length);
         let frame = match kind {
             FrameKind::LongProduce(version) => {
-                within(deadline, self.skimmed(length, Skim::new(version, net.limits.frame.max_bytes))).await
+                within(deadline, self.skimmed(length, ProduceSkim::new(version, net.limits.frame.max_bytes))).await
             }
             FrameKind::Request(..) | FrameKind::UnknownApiVersions => within(deadline, self.frame(length)).await,
         };
@@ -442,7 +448,7 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
     }
 
     /// Reads an oversized Produce frame, and discards its length prefix and its records as they arrive.
-    async fn skimmed(&mut self, length: usize, mut skim: Skim) -> Result<BytesMut, CloseReason> {
+    async fn skimmed(&mut self, length: usize, mut skim: ProduceSkim) -> Result<BytesMut, CloseReason> {
         self.ahead.advance(LENGTH_BYTES.min(self.ahead.len()));
         let mut missing = length;
         while missing > 0 {

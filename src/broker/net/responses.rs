@@ -5,17 +5,17 @@
 
 use oncelog_runtime::reading::log_reads::ReadAhead;
 use oncelog_runtime::waiting::futures::{noting_wait, within};
-use oncelog_wire::fetch_response::Payload;
+use oncelog_wire::fetch_response::FetchPayload;
 use oncelog_wire::{Api, header};
 
 use super::budget::RequestMemory;
 use super::close::CloseReason;
 use super::connection::Activity;
-use super::listener::Network;
+use super::listener::NetworkState;
 use super::pipeline::Pipeline;
 use super::requests::{FrameAction, ReadyRequest};
-use crate::api::presence::{Hangup, Presence};
-use crate::api::service::{Handled, HandlerFuture, Peer, Piece, SHORT_RESPONSE_BYTES};
+use crate::api::presence::{ClientPresence, HangupCheck};
+use crate::api::service::{ClientPeer, HandledRequest, HandlerFuture, ResponsePiece, SHORT_RESPONSE_BYTES};
 use bytes::{Buf, Bytes};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -37,8 +37,8 @@ use tokio::time::{Instant, timeout_at};
 pub(super) async fn write<W: AsyncWrite + Unpin>(
     mut writer: ResponseWriter<W>,
     pipeline: &Pipeline,
-    peer: &Arc<Peer>,
-    net: &Network,
+    peer: &Arc<ClientPeer>,
+    net: &NetworkState,
     activity: &Activity,
 ) -> CloseReason {
     let mut in_flight = InFlightRequests::default();
@@ -86,14 +86,14 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
 
 /// Whether a request must not start (V-134). The socket is asked only now that the whole frame is read, because the end
 /// of the stream comes after it.
-fn is_given_up(ready: &ReadyRequest, peer: &Peer) -> bool {
+fn is_given_up(ready: &ReadyRequest, peer: &ClientPeer) -> bool {
     if ready.has_waited {
         peer.state.presence.look();
     }
     peer.state.presence.is_gone() && !ready.action.outlives_close()
 }
 
-fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, RequestState) {
+fn start(ready: ReadyRequest, peer: &Arc<ClientPeer>, net: &NetworkState) -> (RequestSlot, RequestState) {
     let (api, version, correlation_id, state, memory) = match ready.action {
         FrameAction::Dispatch { request, memory, is_long } => {
             if let RequestMemory::Reserved(reservation) = &memory {
@@ -114,7 +114,7 @@ fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, 
             (api, version, correlation_id, RequestState::Running(handler), Some(memory))
         }
         FrameAction::Respond { api, version, correlation_id, body } => {
-            (api, version, correlation_id, RequestState::Done(Handled::Response(vec![body])), None)
+            (api, version, correlation_id, RequestState::Done(HandledRequest::Response(vec![body])), None)
         }
     };
     net.observer.started(api, ready.frame_bytes);
@@ -133,7 +133,7 @@ struct RequestSlot {
 
 enum RequestState {
     Running(HandlerFuture),
-    Done(Handled),
+    Done(HandledRequest),
 }
 
 /// The requests that have started and whose responses are not written yet, oldest first.
@@ -146,8 +146,8 @@ impl InFlightRequests {
     fn poll_responses(
         &mut self,
         pipeline: &Pipeline,
-        peer: &Arc<Peer>,
-        net: &Network,
+        peer: &Arc<ClientPeer>,
+        net: &NetworkState,
         context: &mut Context<'_>,
     ) -> Poll<bool> {
         for (slot, state) in &mut self.0 {
@@ -186,7 +186,7 @@ impl RequestState {
 /// The responses of the next write.
 #[derive(Default)]
 struct Output {
-    pieces: VecDeque<Piece>,
+    pieces: VecDeque<ResponsePiece>,
     /// The headers and short bodies that follow the pieces.
     tail: Vec<u8>,
 }
@@ -194,18 +194,23 @@ struct Output {
 impl Output {
     /// Adds the oldest responses that are complete, up to the first request that closes the connection. Returns their
     /// number, and the reason for that close.
-    fn frame(&mut self, in_flight: &mut InFlightRequests, now: Instant, net: &Network) -> (usize, Option<CloseReason>) {
+    fn frame(
+        &mut self,
+        in_flight: &mut InFlightRequests,
+        now: Instant,
+        net: &NetworkState,
+    ) -> (usize, Option<CloseReason>) {
         let mut count = 0;
         for (slot, state) in &mut in_flight.0 {
             let RequestState::Done(handled) = state else { break };
-            let bytes = match std::mem::replace(handled, Handled::Nothing) {
-                Handled::Response(body) => self.push(slot, body),
-                Handled::Short(body) => {
+            let bytes = match std::mem::replace(handled, HandledRequest::Nothing) {
+                HandledRequest::Response(body) => self.push(slot, body),
+                HandledRequest::Short(body) => {
                     self.push_header(slot, body.len()).inspect(|_| self.tail.extend_from_slice(&body))
                 }
-                Handled::WithFiles(body) => self.push(slot, body),
-                Handled::Nothing => Ok(0),
-                Handled::Close(reason) => Err(CloseReason::Refused(reason)),
+                HandledRequest::WithFiles(body) => self.push(slot, body),
+                HandledRequest::Nothing => Ok(0),
+                HandledRequest::Close(reason) => Err(CloseReason::Refused(reason)),
             };
             match bytes {
                 Ok(bytes) => net.observer.responded(slot.api, now.duration_since(slot.since), bytes),
@@ -217,7 +222,11 @@ impl Output {
     }
 
     /// Adds the length, header and body of a response, and returns their size in bytes.
-    fn push<P: Payload + Into<Piece>>(&mut self, slot: &RequestSlot, body: Vec<P>) -> Result<usize, CloseReason> {
+    fn push<P: FetchPayload + Into<ResponsePiece>>(
+        &mut self,
+        slot: &RequestSlot,
+        body: Vec<P>,
+    ) -> Result<usize, CloseReason> {
         let body_bytes = body.iter().fold(0_usize, |sum, piece| sum.saturating_add(piece.size()));
         let bytes = self.push_header(slot, body_bytes)?;
         self.all_pieces().extend(body.into_iter().filter(|piece| piece.size() > 0).map(Into::into));
@@ -234,7 +243,7 @@ impl Output {
     }
 
     /// Turns the tail into a piece.
-    fn all_pieces(&mut self) -> &mut VecDeque<Piece> {
+    fn all_pieces(&mut self) -> &mut VecDeque<ResponsePiece> {
         if !self.tail.is_empty() {
             self.pieces.push_back(Bytes::copy_from_slice(&self.tail).into());
             self.tail.clear();
@@ -269,12 +278,12 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
     /// Writes all pieces and releases each as it is written. [`stall`](super::NetLimits::stall) limits slow clients.
     pub(super) async fn write(
         &mut self,
-        pieces: &mut VecDeque<Piece>,
+        pieces: &mut VecDeque<ResponsePiece>,
         mut now: Instant,
-        net: &Network,
+        net: &NetworkState,
         activity: &Activity,
     ) -> Result<(), CloseReason> {
-        let remaining = |pieces: &VecDeque<Piece>| pieces.iter().map(Piece::size).sum::<usize>();
+        let remaining = |pieces: &VecDeque<ResponsePiece>| pieces.iter().map(ResponsePiece::size).sum::<usize>();
         let mut before = remaining(pieces);
         let min_progress = (before / 30).max(1);
         while !self.write_until(pieces, now + net.limits.stall).await? {
@@ -284,7 +293,8 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
             if taken > 0 {
                 activity.touch();
             }
-            let is_deleted = |piece: &Piece| matches!(piece, Piece::File(transfer) if transfer.is_deleted());
+            let is_deleted =
+                |piece: &ResponsePiece| matches!(piece, ResponsePiece::File(transfer) if transfer.is_deleted());
             if taken < min_progress && (net.service.has_memory_waiters() || pieces.iter().any(is_deleted)) {
                 return Err(CloseReason::SlowReader);
             }
@@ -294,22 +304,26 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
 
     /// Returns whether everything was written. The deadline applies only to waits for the client, because a transfer
     /// must not be interrupted.
-    async fn write_until(&mut self, pieces: &mut VecDeque<Piece>, deadline: Instant) -> Result<bool, CloseReason> {
+    async fn write_until(
+        &mut self,
+        pieces: &mut VecDeque<ResponsePiece>,
+        deadline: Instant,
+    ) -> Result<bool, CloseReason> {
         let mut direct = self.socket.as_ref();
         let mut ahead = ReadAhead::default();
         while let Some(front) = pieces.front_mut() {
             match (front, direct) {
                 (front, _) if front.size() == 0 => {
-                    if let Some(Piece::File(sent)) = pieces.pop_front() {
+                    if let Some(ResponsePiece::File(sent)) = pieces.pop_front() {
                         ahead.add(&sent);
                     }
                 }
-                (Piece::Bytes(_), _) => {
+                (ResponsePiece::Bytes(_), _) => {
                     let write = poll_fn(|context| write_front(&mut self.stream, pieces, context));
                     let Some(written) = within(|| deadline, write).await else { return Ok(false) };
                     written.map_err(CloseReason::Broken)?;
                 }
-                (Piece::File(transfer), Some(socket)) => {
+                (ResponsePiece::File(transfer), Some(socket)) => {
                     let Ok(ready) = timeout_at(deadline, socket.as_ref().writable()).await else { return Ok(false) };
                     ready.map_err(CloseReason::Broken)?;
                     if let Err(error) = transfer.send(socket.clone()).await {
@@ -317,11 +331,11 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
                         direct = None;
                     }
                 }
-                (Piece::File(transfer), None) => {
+                (ResponsePiece::File(transfer), None) => {
                     let failed =
                         |error| CloseReason::Refused(format!("the rest of a response cannot be read: {error}").into());
                     let chunk = transfer.chunk().await.map_err(failed)?;
-                    pieces.push_front(Piece::Bytes(chunk));
+                    pieces.push_front(ResponsePiece::Bytes(chunk));
                 }
             }
         }
@@ -333,17 +347,17 @@ impl<W: AsyncWrite + Unpin> ResponseWriter<W> {
 /// Writes the leading in-memory pieces with one call, and removes the written bytes from `pieces`.
 fn write_front<W: AsyncWrite + Unpin>(
     stream: &mut W,
-    pieces: &mut VecDeque<Piece>,
+    pieces: &mut VecDeque<ResponsePiece>,
     context: &mut Context<'_>,
 ) -> Poll<io::Result<()>> {
     let mut slices = SmallVec::<[IoSlice<'_>; KEPT_PIECES]>::new();
-    pieces.iter().map_while(Piece::in_memory).take(SLICES).for_each(|bytes| slices.push(IoSlice::new(bytes)));
+    pieces.iter().map_while(ResponsePiece::in_memory).take(SLICES).for_each(|bytes| slices.push(IoSlice::new(bytes)));
     let mut written = ready!(Pin::new(stream).poll_write_vectored(context, &slices))?;
     drop(slices);
     if written == 0 {
         return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
     }
-    while let Some(Piece::Bytes(front)) = pieces.front_mut() {
+    while let Some(ResponsePiece::Bytes(front)) = pieces.front_mut() {
         if written < front.len() {
             front.advance(written);
             break;
@@ -377,7 +391,7 @@ impl WriteHalf {
 
 impl Socket {
     /// Also lets `presence` ask the socket.
-    pub(super) fn split(stream: TcpStream, presence: &Presence) -> (OwnedReadHalf, Self) {
+    pub(super) fn split(stream: TcpStream, presence: &ClientPresence) -> (OwnedReadHalf, Self) {
         let (read, write) = stream.into_split();
         let write = Arc::new(WriteHalf(Some(write)));
         presence.watch(Arc::<WriteHalf>::downgrade(&write));
@@ -385,7 +399,7 @@ impl Socket {
     }
 }
 
-impl Hangup for WriteHalf {
+impl HangupCheck for WriteHalf {
     #[expect(deprecated, reason = "only a linger above zero blocks the thread")]
     fn set_reset(&self, resets: bool) {
         if let Err(error) = self.stream().set_linger(resets.then_some(Duration::ZERO)) {

@@ -9,34 +9,34 @@ use tokio::net::tcp::OwnedReadHalf;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use oncelog_auth::tls::Acceptor;
-use oncelog_config::Protocol;
+use oncelog_auth::tls::TlsServer;
+use oncelog_config::SecurityProtocol;
 use oncelog_engine::access::Principal;
-use oncelog_metrics::{AuthenticationResult, Credential};
-use oncelog_runtime::cluster::Login;
+use oncelog_metrics::{AuthenticationResult, CredentialKind};
+use oncelog_runtime::cluster::LoginMethod;
 
 use super::admission::LoginSlot;
 use super::close::{CloseReason, ConnectionDenial};
-use super::listener::{Network, stopped};
+use super::listener::{NetworkState, stopped};
 use super::responses::{ResponseWriter, Socket};
-use super::session::{Sasl, SaslSession};
+use super::session::{ListenerSasl, SaslSession};
 use super::{connection, login};
-use crate::api::service::Peer;
+use crate::api::service::ClientPeer;
 
 /// The TLS and SASL settings of a listener. The default is PLAINTEXT.
 #[derive(Default)]
-pub struct Security {
+pub struct ListenerSecurity {
     /// Present on SSL and SASL_SSL.
-    pub tls: Option<Arc<Acceptor>>,
+    pub tls: Option<Arc<TlsServer>>,
     /// Present on SASL_PLAINTEXT and SASL_SSL.
-    pub sasl: Option<Sasl>,
+    pub sasl: Option<ListenerSasl>,
 }
 
 /// A connection that has not authenticated yet.
 pub(super) struct PendingConnection<'a> {
-    pub(super) peer: &'a Arc<Peer>,
-    pub(super) net: &'a Network,
-    pub(super) security: &'a Security,
+    pub(super) peer: &'a Arc<ClientPeer>,
+    pub(super) net: &'a NetworkState,
+    pub(super) security: &'a ListenerSecurity,
     pub(super) slot: LoginSlot,
     pub(super) since: Instant,
     pub(super) shutdown: watch::Receiver<bool>,
@@ -45,12 +45,12 @@ pub(super) struct PendingConnection<'a> {
 impl PendingConnection<'_> {
     /// Serves the connection until it closes. Returns `Err` if it closed before it was admitted.
     pub(super) async fn run(mut self, read: OwnedReadHalf, socket: Socket) -> Result<CloseReason, CloseReason> {
-        let Security { tls, sasl } = self.security;
+        let ListenerSecurity { tls, sasl } = self.security;
         let plain = tokio::io::join(read, socket.clone());
         let Some(acceptor) = tls else {
             return self.serve(plain, Some(socket), Principal::anonymous()).await;
         };
-        let protocol = sasl.as_ref().map_or(Protocol::Ssl, |sasl| sasl.protocol);
+        let protocol = sasl.as_ref().map_or(SecurityProtocol::Ssl, |sasl| sasl.protocol);
         let failed = |error: io::Error| {
             let is_refusal = error.kind() == io::ErrorKind::InvalidData;
             if is_refusal {
@@ -64,8 +64,8 @@ impl PendingConnection<'_> {
         let named = if sasl.is_some() { None } else { acceptor.principal(&stream).transpose() };
         if let Some(named) = &named {
             let result = if named.is_ok() { AuthenticationResult::Succeeded } else { AuthenticationResult::Failed };
-            self.net.observer.authenticated(Credential::Certificate, result);
-            self.peer.state.credential.get_or_init(|| Login::CERTIFICATE);
+            self.net.observer.authenticated(CredentialKind::Certificate, result);
+            self.peer.state.credential.get_or_init(|| LoginMethod::CERTIFICATE);
         }
         self.serve(stream, None, named.transpose().map_err(failed)?.unwrap_or_else(Principal::anonymous)).await
     }
@@ -107,7 +107,7 @@ impl PendingConnection<'_> {
         }
         let _permit = self.in_time(peer.state.presence.look_after(net.connection_permit(&peer.listener))).await?;
         drop(self.slot);
-        let peer = Arc::new(Peer { principal, ..Peer::clone(peer) });
+        let peer = Arc::new(ClientPeer { principal, ..ClientPeer::clone(peer) });
         let (read, stream) = tokio::io::split(stream);
         let writer = ResponseWriter { stream, socket };
         Ok(Box::pin(connection::run(read, writer, session.as_mut(), &peer, net, self.shutdown)).await)

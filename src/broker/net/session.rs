@@ -7,16 +7,16 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use oncelog_auth::{AuthError, Authenticator, Exchange, Identity, Step};
-use oncelog_config::{Mechanism, Protocol};
+use oncelog_auth::{AuthError, SaslAuthenticator, SaslExchange, SaslIdentity, SaslStep};
+use oncelog_config::{Mechanism, SecurityProtocol};
 use oncelog_engine::Refusal;
 use oncelog_engine::access::Principal;
-use oncelog_metrics::{AuthenticationResult, Credential};
+use oncelog_metrics::{AuthenticationResult, CredentialKind};
 use oncelog_wire::{Api, sasl};
 
 use super::close::ConnectionDenial;
-use super::listener::Network;
-use crate::api::service::Incoming;
+use super::listener::NetworkState;
+use crate::api::service::IncomingRequest;
 
 /// The minimum time between two re-authentications (S-816). It is capped at half the session's lifetime.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(1);
@@ -24,11 +24,11 @@ const RENEWAL_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_SESSION: Duration = Duration::from_millis(i32::MAX as u64);
 
 /// The SASL settings of a listener.
-pub struct Sasl {
+pub struct ListenerSasl {
     /// The listener's protocol, for the log.
-    pub protocol: Protocol,
+    pub protocol: SecurityProtocol,
     pub mechanisms: Vec<Mechanism>,
-    pub authenticator: Arc<Authenticator>,
+    pub authenticator: Arc<SaslAuthenticator>,
     /// The maximum lifetime of a session.
     pub max_lifetime: Option<Duration>,
     /// The delay before the response to a wrong credential.
@@ -36,8 +36,8 @@ pub struct Sasl {
 }
 
 pub(super) struct SaslSession<'a> {
-    sasl: &'a Sasl,
-    net: &'a Network,
+    sasl: &'a ListenerSasl,
+    net: &'a NetworkState,
     address: SocketAddr,
     state: State,
     /// The last authentication that succeeded.
@@ -46,7 +46,7 @@ pub(super) struct SaslSession<'a> {
 
 enum State {
     New,
-    Exchanging(Mechanism, Exchange),
+    Exchanging(Mechanism, SaslExchange),
     /// The next message is answered with this failure.
     Failing(ConnectionDenial),
     Authenticated,
@@ -64,7 +64,7 @@ struct SessionIdentity {
 pub(super) type SaslResponse = (Bytes, Option<ConnectionDenial>);
 
 impl<'a> SaslSession<'a> {
-    pub(super) const fn new(sasl: &'a Sasl, net: &'a Network, address: SocketAddr) -> Self {
+    pub(super) const fn new(sasl: &'a ListenerSasl, net: &'a NetworkState, address: SocketAddr) -> Self {
         Self { sasl, net, address, state: State::New, current: None }
     }
 
@@ -103,8 +103,8 @@ impl<'a> SaslSession<'a> {
     }
 
     /// Handles a SaslHandshake or SaslAuthenticate request that `admit` has accepted.
-    pub(super) async fn respond(&mut self, request: Incoming) -> Result<SaslResponse, ConnectionDenial> {
-        let Incoming { api, version, body, .. } = request;
+    pub(super) async fn respond(&mut self, request: IncomingRequest) -> Result<SaslResponse, ConnectionDenial> {
+        let IncomingRequest { api, version, body, .. } = request;
         let response = if api == Api::SaslHandshake {
             self.handshake(version, body)
         } else {
@@ -133,7 +133,7 @@ impl<'a> SaslSession<'a> {
             self.count(mechanism, AuthenticationResult::Failed);
             State::Failing(ConnectionDenial::Changed("mechanisms"))
         } else {
-            State::Exchanging(mechanism, Exchange::new(mechanism))
+            State::Exchanging(mechanism, SaslExchange::new(mechanism))
         };
         Some((sasl::handshake(None, offered)?, None))
     }
@@ -169,15 +169,15 @@ impl<'a> SaslSession<'a> {
         // The delay runs from before the check, so it also hides how long the check took.
         let delay = tokio::time::sleep(self.sasl.failure_delay);
         let failed = match self.sasl.authenticator.step(exchange, message, self.address.ip()).await {
-            Ok(Step::Challenge(exchange, challenge)) => {
+            Ok(SaslStep::Challenge(exchange, challenge)) => {
                 self.state = State::Exchanging(mechanism, exchange);
                 return Ok((challenge, 0));
             }
-            Ok(Step::Done(identity, last)) if self.principal().is_none_or(|known| *known == identity.principal) => {
+            Ok(SaslStep::Done(identity, last)) if self.principal().is_none_or(|known| *known == identity.principal) => {
                 return Ok((last, self.complete(mechanism, identity)));
             }
-            Ok(Step::Done(..)) => Err(ConnectionDenial::Changed("principals")),
-            Ok(Step::Rejected(failure, notice)) => {
+            Ok(SaslStep::Done(..)) => Err(ConnectionDenial::Changed("principals")),
+            Ok(SaslStep::Rejected(failure, notice)) => {
                 self.state = State::Failing(ConnectionDenial::Failed { mechanism, failure });
                 Ok((notice, 0))
             }
@@ -189,7 +189,7 @@ impl<'a> SaslSession<'a> {
         failed
     }
 
-    fn complete(&mut self, mechanism: Mechanism, Identity { principal, lifetime }: Identity) -> i64 {
+    fn complete(&mut self, mechanism: Mechanism, SaslIdentity { principal, lifetime }: SaslIdentity) -> i64 {
         let lifetime = lifetime.into_iter().chain(self.sasl.max_lifetime).min().map(|time| time.min(LONGEST_SESSION));
         let (result, pause) = match self.current {
             None => (AuthenticationResult::Succeeded, Duration::ZERO),
@@ -210,10 +210,10 @@ impl<'a> SaslSession<'a> {
 
     fn count(&self, mechanism: Mechanism, result: AuthenticationResult) {
         let credential = match mechanism {
-            Mechanism::Plain => Credential::Plain,
-            Mechanism::ScramSha256 => Credential::ScramSha256,
-            Mechanism::ScramSha512 => Credential::ScramSha512,
-            Mechanism::OAuthBearer => Credential::OAuthBearer,
+            Mechanism::Plain => CredentialKind::Plain,
+            Mechanism::ScramSha256 => CredentialKind::ScramSha256,
+            Mechanism::ScramSha512 => CredentialKind::ScramSha512,
+            Mechanism::OAuthBearer => CredentialKind::OAuthBearer,
         };
         self.net.observer.authenticated(credential, result);
     }

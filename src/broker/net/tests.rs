@@ -2,8 +2,8 @@ use oncelog_config::{Config, ListenerName, Net};
 use oncelog_engine::access::Principal;
 use oncelog_wire::Api;
 
-use super::{CloseReason, NetLimits, Network, NoopObserver, Observer, Security, serve};
-use crate::api::service::{Handled, HandlerFuture, Incoming, Peer, Service};
+use super::{CloseReason, ListenerSecurity, NetLimits, NetworkObserver, NetworkState, NoopObserver, serve};
+use crate::api::service::{ClientPeer, HandledRequest, HandlerFuture, IncomingRequest, RequestService};
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ use oncelog_engine::SortedMap;
 /// A service whose replies the test supplies. It reports when each request starts and when it is dropped.
 struct Scripted {
     events: mpsc::UnboundedSender<Event>,
-    waiting: Mutex<SortedMap<i32, oneshot::Sender<Handled>>>,
+    waiting: Mutex<SortedMap<i32, oneshot::Sender<HandledRequest>>>,
     /// The client of the last request.
-    peer: Mutex<Option<Arc<Peer>>>,
+    peer: Mutex<Option<Arc<ClientPeer>>>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -44,8 +44,8 @@ impl Drop for Watched {
     }
 }
 
-impl Service for Scripted {
-    fn call(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+impl RequestService for Scripted {
+    fn call(&self, peer: &Arc<ClientPeer>, request: IncomingRequest) -> HandlerFuture {
         *self.peer.lock() = Some(Arc::clone(peer));
         let id = request.correlation_id;
         let (reply, replied) = oneshot::channel();
@@ -55,20 +55,20 @@ impl Service for Scripted {
             drop(events.send(Event::Started(id)));
             let mut watched = Watched { id, replied: false, events };
             let body = request.body;
-            let reply = replied.await.unwrap_or(Handled::Close("the test gave no reply".into()));
+            let reply = replied.await.unwrap_or(HandledRequest::Close("the test gave no reply".into()));
             watched.replied = true;
             drop(body);
             reply
         })
     }
 
-    fn refuse_long(&self, _peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
-        Box::pin(async move { Handled::Response(vec![request.body]) })
+    fn refuse_long(&self, _peer: &Arc<ClientPeer>, request: IncomingRequest) -> HandlerFuture {
+        Box::pin(async move { HandledRequest::Response(vec![request.body]) })
     }
 }
 
-impl Observer for Scripted {
-    fn closed(&self, _peer: &Peer, end: &CloseReason) {
+impl NetworkObserver for Scripted {
+    fn closed(&self, _peer: &ClientPeer, end: &CloseReason) {
         drop(self.events.send(Event::Ended(end.cause())));
     }
 }
@@ -78,7 +78,7 @@ struct Broker {
     address: std::net::SocketAddr,
     script: Arc<Scripted>,
     events: mpsc::UnboundedReceiver<Event>,
-    net: Arc<Network>,
+    net: Arc<NetworkState>,
     stop: watch::Sender<bool>,
     serving: JoinHandle<()>,
 }
@@ -87,12 +87,13 @@ impl Broker {
     async fn start(limits: NetLimits) -> Self {
         let (sender, events) = mpsc::unbounded_channel();
         let script = Arc::new(Scripted { events: sender, waiting: Mutex::default(), peer: Mutex::default() });
-        let net = Network::new(script.clone(), script.clone(), limits);
+        let net = NetworkState::new(script.clone(), script.clone(), limits);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (stop, stopping) = watch::channel(false);
         #[expect(clippy::disallowed_methods, reason = "the listener runs beside the test")]
-        let serving = tokio::spawn(serve(listener, ListenerName::External, Security::default(), net.clone(), stopping));
+        let serving =
+            tokio::spawn(serve(listener, ListenerName::External, ListenerSecurity::default(), net.clone(), stopping));
         Self { address, script, events, net, stop, serving }
     }
 
@@ -118,13 +119,13 @@ impl Broker {
         assert_eq!(self.events.try_recv().ok(), None);
     }
 
-    fn reply(&self, id: i32, reply: Handled) {
+    fn reply(&self, id: i32, reply: HandledRequest) {
         let waiting = self.script.waiting.lock().remove(&id);
         assert!(waiting.expect("a request that waits").send(reply).is_ok(), "request {id} was dropped");
     }
 
     fn respond(&self, id: i32) {
-        self.reply(id, Handled::Response(vec![Bytes::from(format!("response {id}"))]));
+        self.reply(id, HandledRequest::Response(vec![Bytes::from(format!("response {id}"))]));
     }
 
     async fn stopped(self) {
@@ -336,8 +337,8 @@ async fn acks_0_gets_no_response() {
     let all: Vec<u8> = (1..=4).flat_map(|id| produce(id, 10)).collect();
     client.write_all(&all).await.unwrap();
     broker.expect_started(1..=4).await;
-    broker.reply(1, Handled::Nothing);
-    broker.reply(3, Handled::Close("NOT_LEADER_OR_FOLLOWER for a Produce with acks = 0".into()));
+    broker.reply(1, HandledRequest::Nothing);
+    broker.reply(3, HandledRequest::Close("NOT_LEADER_OR_FOLLOWER for a Produce with acks = 0".into()));
     broker.respond(4);
     broker.respond(2);
     expect_responses(&mut client, [2]).await;
@@ -391,7 +392,7 @@ async fn responses_in_pieces_arrive_intact() {
     broker.expect_started([1]).await;
     let pieces: Vec<Bytes> = (0..200_u8).map(|n| Bytes::from(vec![b'a' + n % 26; usize::from(n) * 400])).collect();
     let whole = pieces.concat();
-    broker.reply(1, Handled::Response(pieces));
+    broker.reply(1, HandledRequest::Response(pieces));
     let (id, body) = read_response(&mut client).await.unwrap();
     assert_eq!((id, body.len()), (1, whole.len()));
     assert!(body.as_bytes() == whole, "the pieces are in order");
@@ -454,12 +455,12 @@ mod in_paused_time {
 
     struct Never;
 
-    impl Service for Never {
-        fn call(&self, _peer: &Arc<Peer>, _request: Incoming) -> HandlerFuture {
+    impl RequestService for Never {
+        fn call(&self, _peer: &Arc<ClientPeer>, _request: IncomingRequest) -> HandlerFuture {
             Box::pin(std::future::pending())
         }
 
-        fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+        fn refuse_long(&self, peer: &Arc<ClientPeer>, request: IncomingRequest) -> HandlerFuture {
             self.call(peer, request)
         }
     }
@@ -475,14 +476,14 @@ mod in_paused_time {
 
     /// Runs a connection against a scripted client, and returns why and when it closes.
     pub(super) async fn ends(
-        service: Arc<dyn Service>,
+        service: Arc<dyn RequestService>,
         sent: Vec<Vec<u8>>,
         pause: Duration,
         then: impl AsyncFnOnce(&mut DuplexStream),
     ) -> (&'static str, Duration) {
-        let net = Network::new(service, Arc::new(NoopObserver), NetLimits::default());
+        let net = NetworkState::new(service, Arc::new(NoopObserver), NetLimits::default());
         let address = SocketAddr::from(([127, 0, 0, 1], 1));
-        let peer = Arc::new(Peer {
+        let peer = Arc::new(ClientPeer {
             state: Arc::default(),
             address,
             listener: ListenerName::External,

@@ -12,7 +12,7 @@ use opentelemetry_sdk::trace::{
     BatchConfigBuilder, BatchSpanProcessor, Sampler, SdkTracerProvider, Span, SpanData, SpanExporter, SpanProcessor,
 };
 
-use oncelog_config::{Endpoint, Ratio};
+use oncelog_config::{CollectorEndpoint, Ratio};
 
 use super::collector::Collector;
 
@@ -71,7 +71,7 @@ impl SpanCounts {
 
 /// Builds the pipeline that sends spans to `endpoint`. It honors the applicable `OTEL_…` variables.
 pub(super) fn provider(
-    endpoint: &Endpoint,
+    endpoint: &CollectorEndpoint,
     ratio: Option<Ratio>,
     counts: &Arc<SpanCounts>,
 ) -> Result<SdkTracerProvider, String> {

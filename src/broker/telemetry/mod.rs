@@ -26,7 +26,7 @@ use escaping::EscapedJson;
 use export::SpanCounts;
 pub use level::{LevelError, LogLevel, TemporaryLevel};
 use oncelog_config::{Config, Log, LogFormat};
-pub use request::{Traces, stage};
+pub use request::{BrokerTracer, stage};
 use throttle::Throttle;
 
 /// The target of spans that are sent to the collector. Log lines do not show these spans.
@@ -35,8 +35,8 @@ const SENT: &str = "oncelog::sent";
 const SCOPE: &str = "oncelog";
 
 /// The running exporter, if any. Call [`finish`](Self::finish) after everything else has stopped.
-pub struct Telemetry {
-    tracing: Option<(SdkTracerProvider, Arc<Traces>)>,
+pub struct TraceExporter {
+    tracing: Option<(SdkTracerProvider, Arc<BrokerTracer>)>,
     counts: Arc<SpanCounts>,
 }
 
@@ -44,7 +44,7 @@ pub struct Telemetry {
 ///
 /// # Errors
 /// Fails if `log.level` is invalid, the exporter cannot be created, or logging was already started.
-pub fn init(config: &Config) -> Result<Telemetry, String> {
+pub fn init(config: &Config) -> Result<TraceExporter, String> {
     let log = &config.log;
     let filter = LogLevel::install(&log.level).map_err(|error| format!("log.level {:?}: {error}", log.level))?;
     let counts = Arc::new(SpanCounts::default());
@@ -54,7 +54,7 @@ pub fn init(config: &Config) -> Result<Telemetry, String> {
     let Some(endpoint) = &config.tracing.endpoint else {
         let lines = lines(log, throttle, false).with_filter(filter);
         tracing_subscriber::registry().with(lines).try_init().map_err(cannot)?;
-        return Ok(Telemetry { tracing: None, counts });
+        return Ok(TraceExporter { tracing: None, counts });
     };
     let provider = export::provider(endpoint, config.tracing.sample_ratio, &counts)?;
     let tracer = provider.tracer(SCOPE);
@@ -62,8 +62,8 @@ pub fn init(config: &Config) -> Result<Telemetry, String> {
         lines(log, throttle, true).with_filter(filter).with_filter(filter_fn(|metadata| metadata.target() != SENT));
     tracing_subscriber::registry().with(lines).with(spans(tracer.clone())).try_init().map_err(cannot)?;
     tracing::info!(%endpoint, "traces are sent");
-    let traces = Arc::new(Traces::new(tracer, Arc::clone(&counts)));
-    Ok(Telemetry { tracing: Some((provider, traces)), counts })
+    let traces = Arc::new(BrokerTracer::new(tracer, Arc::clone(&counts)));
+    Ok(TraceExporter { tracing: Some((provider, traces)), counts })
 }
 
 /// Builds the layer that writes log lines as text or JSON. With `in_spans`, a JSON line names its current span.
@@ -102,9 +102,9 @@ where
         }))
 }
 
-impl Telemetry {
+impl TraceExporter {
     /// Returns `None` if tracing is off.
-    pub fn traces(&self) -> Option<Arc<Traces>> {
+    pub fn traces(&self) -> Option<Arc<BrokerTracer>> {
         self.tracing.as_ref().map(|(_, traces)| Arc::clone(traces))
     }
 

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tracing::{Instrument, Span};
 use tracing_opentelemetry::OpenTelemetrySpanExt;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::{Producer, Refusal, TransactionalId};
 use oncelog_runtime::events::{Event, TxnTracer};
 
@@ -18,19 +18,19 @@ use super::SENT;
 use super::export::SpanCounts;
 use super::traceparent;
 use super::transactions::Transactions;
-use crate::api::service::{Handled, HandlerFuture, Incoming, Peer};
-use crate::api::traces::{self as api, Trace, TraceFact};
+use crate::api::service::{ClientPeer, HandledRequest, HandlerFuture, IncomingRequest};
+use crate::api::traces::{self as api, RequestTrace, TraceFact};
 
 /// Text from a client is cut to this many characters. A topic name has at most 249.
 const TEXT_CHARS: usize = 256;
 
 /// Traces requests and transactions, and links them to each other.
-pub struct Traces {
+pub struct BrokerTracer {
     transactions: Arc<Transactions>,
     counts: Arc<SpanCounts>,
 }
 
-impl Traces {
+impl BrokerTracer {
     pub(super) fn new(tracer: SdkTracer, counts: Arc<SpanCounts>) -> Self {
         Self { transactions: Arc::new(Transactions::new(tracer, Arc::clone(&counts))), counts }
     }
@@ -46,7 +46,7 @@ impl Traces {
     }
 }
 
-impl TxnTracer for Traces {
+impl TxnTracer for BrokerTracer {
     fn record(&self, event: &Event<'_>) {
         self.transactions.record(event);
     }
@@ -65,8 +65,8 @@ pub fn stage(name: &'static str) -> Span {
     tracing::info_span!(target: SENT, "stage", otel.name = name)
 }
 
-impl api::Traces for Traces {
-    fn request(&self, peer: &Peer, request: &Incoming) -> Option<Arc<dyn Trace>> {
+impl api::RequestTracer for BrokerTracer {
+    fn request(&self, peer: &ClientPeer, request: &IncomingRequest) -> Option<Arc<dyn RequestTrace>> {
         let api = request.api.name();
         let span = tracing::info_span!(target: SENT, parent: None, "request", otel.name = api, otel.kind = "server");
         let context = span.context().span().span_context().clone();
@@ -121,7 +121,7 @@ enum Topics {
     Several,
 }
 
-impl Trace for Request {
+impl RequestTrace for Request {
     fn follow(&self, work: HandlerFuture) -> HandlerFuture {
         Box::pin(work.instrument(self.log_span.clone()).instrument(self.span.clone()))
     }
@@ -140,9 +140,9 @@ impl Trace for Request {
         }
     }
 
-    fn responded(&self, handled: &Handled) {
+    fn responded(&self, handled: &HandledRequest) {
         self.facts.lock().answered = true;
-        if let Handled::Close(why) = handled {
+        if let HandledRequest::Close(why) = handled {
             self.span.set_status(Status::error(why.clone()));
         }
     }
@@ -170,7 +170,7 @@ impl Request {
         self.span.set_attribute("kafka.producer_epoch", i64::from(producer.epoch));
     }
 
-    fn record_batch(&self, header: &Header, bytes: &[u8]) {
+    fn record_batch(&self, header: &BatchHeader, bytes: &[u8]) {
         let contexts = traceparent::of_batch(bytes);
         for context in &contexts {
             self.span.add_link(context.clone());

@@ -2,14 +2,14 @@
 
 use opentelemetry::trace::{SpanContext, SpanId, TraceFlags, TraceId, TraceState};
 
-use oncelog_engine::batch::headers::{Search, header_values};
+use oncelog_engine::batch::headers::{HeaderSearch, header_values};
 
 const NAME: &[u8] = b"traceparent";
 /// The length of a version 00 value.
 const LENGTH: usize = 55;
 /// Limits the search in one batch, because compressed records are decompressed just for this.
-const SEARCH: Search =
-    Search { plain_bytes: 256 << 10, decompressed_bytes: 64 << 10, values: MAX_PER_BATCH, value_bytes: LENGTH };
+const SEARCH: HeaderSearch =
+    HeaderSearch { plain_bytes: 256 << 10, decompressed_bytes: 64 << 10, values: MAX_PER_BATCH, value_bytes: LENGTH };
 const MAX_PER_BATCH: usize = 8;
 
 /// Returns the distinct trace contexts in a batch's records, within the limits of [`SEARCH`].

@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Outcome, PartitionId, Producer, SortedMap, TransactionalId};
-use oncelog_runtime::events::fencing::Fencing;
-use oncelog_runtime::events::{Decision, Event, NamedPartition};
+use oncelog_runtime::events::fencing::FencingEvent;
+use oncelog_runtime::events::{Event, NamedPartition, TxnDecision};
 use oncelog_runtime::messages::MarkerStatus;
 
 use super::export::SpanCounts;
@@ -145,7 +145,7 @@ impl Transactions {
                 trace.event(SpanEvent::new("undone", at, Vec::new(), 0));
             }),
             Event::Decided { decision, named, .. } => {
-                let Decision { number, decision_id, outcome, cause, partitions, .. } = decision;
+                let TxnDecision { number, decision_id, outcome, cause, partitions, .. } = decision;
                 self.decide(number, Decided::new(at, decision_id, outcome, cause, named, partitions));
             }
             Event::Discarded { number } => {
@@ -168,7 +168,7 @@ impl Transactions {
                 }
             }
             Event::Fenced { fencing, .. } if !fencing.is_idle_takeover() => {
-                let Fencing { ref id, old, new, reason, .. } = *fencing;
+                let FencingEvent { ref id, old, new, reason, .. } = *fencing;
                 let number = self.traced.lock().by_id.get(id).copied();
                 let fenced = || SpanEvent::new("fenced", at, spans::fenced(old, new, reason), 0);
                 if let Some(number) = number {

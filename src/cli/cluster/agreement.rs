@@ -1,7 +1,7 @@
 //! Finds out whether the database or the bucket lacks what the other has, for `cluster status` and the doctor.
 
 use oncelog_cluster::backend::SharedJournal;
-use oncelog_cluster::{Bucket, Evidence, RescueFate, passed_rescues};
+use oncelog_cluster::{Bucket, JournalEvidence, RescueFate, passed_rescues};
 use oncelog_store::StoreError;
 
 const LACKS_CHECKPOINT: &str = "the bucket lacks the last checkpoint: check that its volume is mounted, and that cluster.bucket \
@@ -19,7 +19,7 @@ pub(super) enum Disagreement {
 pub(super) fn disagreements(bucket: &Bucket, journal: &mut dyn SharedJournal) -> Result<Vec<Disagreement>, StoreError> {
     let is_halted = journal.identity()?.is_some_and(|identity| identity.halted.is_some());
     let bounds = journal.bounds()?;
-    let evidence = Evidence::read(bucket)?;
+    let evidence = JournalEvidence::read(bucket)?;
     match evidence.compare(journal)? {
         // As for a broker, the reason of the halt explains it.
         Some(_) if is_halted => return Ok(Vec::new()),
@@ -44,7 +44,8 @@ mod tests {
     use oncelog_clock::Clock;
     use oncelog_cluster::memory::{MemJournal, MemObjects};
     use oncelog_cluster::{
-        BEHIND, Checkpoint, Claimed, EmergencySnapshot, Follower, JoinError, RestoreRequest, Setup, Writer,
+        BEHIND, CheckpointRun, ClaimResult, ClusterSetup, EmergencySnapshot, JoinError, JournalFollower, LeaderWriter,
+        RestoreRequest,
     };
     use oncelog_config::Config;
     use oncelog_server::BackEnds;
@@ -56,7 +57,7 @@ mod tests {
     struct Caches(Vec<TempDir>);
 
     impl Caches {
-        fn setup(&mut self, journal: &MemJournal, objects: &MemObjects) -> Setup {
+        fn setup(&mut self, journal: &MemJournal, objects: &MemObjects) -> ClusterSetup {
             let journal = journal.clone();
             let back_ends =
                 BackEnds { connect: Arc::new(move || Box::new(journal.clone())), objects: Arc::new(objects.clone()) };
@@ -65,16 +66,16 @@ mod tests {
         }
     }
 
-    fn lead(setup: &Setup) -> Arc<Writer> {
-        let mut follower = Box::new(Follower::start(setup).unwrap());
+    fn lead(setup: &ClusterSetup) -> Arc<LeaderWriter> {
+        let mut follower = Box::new(JournalFollower::start(setup).unwrap());
         while follower.poll().unwrap().frames > 0 {}
-        let Claimed::Won(writer) = follower.claim().unwrap() else { panic!("nobody leads") };
+        let ClaimResult::Won(writer) = follower.claim().unwrap() else { panic!("nobody leads") };
         writer
     }
 
-    fn take_checkpoints(writer: &Writer, count: usize) {
+    fn take_checkpoints(writer: &LeaderWriter, count: usize) {
         for _ in 0..count {
-            let mut checkpoint = Checkpoint::begin(writer).unwrap();
+            let mut checkpoint = CheckpointRun::begin(writer).unwrap();
             let finished = std::iter::repeat_with(|| checkpoint.step(writer).unwrap()).flatten().next().unwrap();
             assert!(writer.trim(finished.at).unwrap());
             writer.confirm().unwrap();
@@ -110,7 +111,7 @@ mod tests {
         ] {
             let bucket = Bucket::new(Arc::new(objects.clone()), writer.replicated_state().cluster_id());
             let found = disagreements(&bucket, &mut journal.clone()).unwrap();
-            let blamed = match (found.as_slice(), Follower::join(&caches.setup(journal, objects))) {
+            let blamed = match (found.as_slice(), JournalFollower::join(&caches.setup(journal, objects))) {
                 ([], Ok(_)) => "nothing",
                 ([Disagreement::DatabaseBehind(why)], Err(JoinError::Behind(_, said))) if *why == said => {
                     "the database"

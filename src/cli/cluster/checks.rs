@@ -1,9 +1,9 @@
 //! The doctor's checks of the database and the bucket.
 
 use oncelog_cluster::Bucket;
-use oncelog_cluster::backend::{Identity, Objects, Unavailable};
-use oncelog_cluster::findings::{Finding, ServerFacts, try_requests};
-use oncelog_cluster::members::Description;
+use oncelog_cluster::backend::{BucketObjects, ClusterIdentity, Unavailable};
+use oncelog_cluster::findings::{ServerFacts, ServiceFinding, try_requests};
+use oncelog_cluster::members::BrokerDescription;
 use oncelog_cluster::members::differences::{differences, unfit_members};
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_server::{BackEnds, open_bucket, open_database};
@@ -59,7 +59,7 @@ fn is_unused(settings: &Cluster, folders: &[String]) -> Result<bool, String> {
 /// Brokers ignore another cluster in their prefix, but a restore into an empty database cannot tell which one is meant.
 fn check_other_clusters(
     settings: &Cluster,
-    identity: Option<&Identity>,
+    identity: Option<&ClusterIdentity>,
     folders: &[String],
     report: &mut Report<'_>,
 ) -> Result<(), String> {
@@ -75,7 +75,7 @@ fn check_other_clusters(
     Ok(())
 }
 
-fn check_agreement(settings: &Cluster, identity: &Identity, report: &mut Report<'_>) -> Result<(), String> {
+fn check_agreement(settings: &Cluster, identity: &ClusterIdentity, report: &mut Report<'_>) -> Result<(), String> {
     let BackEnds { connect, objects } = BackEnds::of(settings)?;
     let bucket = Bucket::new(objects, &identity.id);
     let found = disagreements(&bucket, &mut *connect()).map_err(|error| error.to_string())?;
@@ -92,7 +92,7 @@ fn check_agreement(settings: &Cluster, identity: &Identity, report: &mut Report<
     Ok(())
 }
 
-fn check_database(settings: &Cluster, report: &mut Report<'_>) -> Result<Option<Identity>, String> {
+fn check_database(settings: &Cluster, report: &mut Report<'_>) -> Result<Option<ClusterIdentity>, String> {
     let database = open_database(settings)?;
     let facts = database.inspect().map_err(|error| error.why)?;
     let security = if facts.uses_tls { "with" } else { "without" };
@@ -102,8 +102,8 @@ fn check_database(settings: &Cluster, report: &mut Report<'_>) -> Result<Option<
     let mut journal = database.journal();
     let identity = journal.identity().map_err(|error| error.why)?;
     match &identity {
-        Some(Identity { halted: Some(halt), .. }) => report.fail("its cluster is halted", halt.advice()),
-        Some(Identity { id, halted: None }) => report.ok(format!("it holds cluster {id}")),
+        Some(ClusterIdentity { halted: Some(halt), .. }) => report.fail("its cluster is halted", halt.advice()),
+        Some(ClusterIdentity { id, halted: None }) => report.ok(format!("it holds cluster {id}")),
         None if facts.may_create_schema => report.ok("it holds no cluster yet, and the user may create one"),
         None => return Err("the user may not create the schema oncelog: grant it CREATE on the database".to_owned()),
     }
@@ -111,15 +111,15 @@ fn check_database(settings: &Cluster, report: &mut Report<'_>) -> Result<Option<
         report.note(HIDES_TIMELINE);
     }
     if identity.is_some() {
-        check_members(&Description::all(&journal.announce(None, false).map_err(|error| error.why)?), report);
+        check_members(&BrokerDescription::all(&journal.announce(None, false).map_err(|error| error.why)?), report);
     }
     Ok(identity)
 }
 
 /// A difference is no failure, because every rolling change passes through one.
-fn check_members(members: &[Description], report: &mut Report<'_>) {
+fn check_members(members: &[BrokerDescription], report: &mut Report<'_>) {
     let differences = differences(members);
-    if differences.is_empty() && members.iter().filter_map(Description::settings).count() > 1 {
+    if differences.is_empty() && members.iter().filter_map(BrokerDescription::settings).count() > 1 {
         report.ok("its members agree on the settings for access control and retention");
     }
     for difference in differences {
@@ -136,7 +136,7 @@ fn check_facts(facts: &ServerFacts, settings: &Cluster, report: &mut Report<'_>)
         report.ok("fsync is off, and its storage is declared to be durable without it");
     }
     match (facts.synchronous_standby_names.is_empty(), settings.database_replication) {
-        (false, _) if findings.contains(&Finding::StandbyAway) => {}
+        (false, _) if findings.contains(&ServiceFinding::StandbyAway) => {}
         (false, _) => report.ok("commits wait for a synchronous standby"),
         (true, DatabaseReplication::Standby) => {}
         (true, DatabaseReplication::Storage) => {
@@ -156,7 +156,7 @@ fn check_facts(facts: &ServerFacts, settings: &Cluster, report: &mut Report<'_>)
 }
 
 /// Returns the folders.
-fn check_bucket(objects: &dyn Objects, report: &mut Report<'_>) -> Result<Vec<String>, Unavailable> {
+fn check_bucket(objects: &dyn BucketObjects, report: &mut Report<'_>) -> Result<Vec<String>, Unavailable> {
     let folders = objects.folders()?;
     try_requests(objects, &format!("doctor-{}", uuid::Uuid::new_v4()))?;
     report.ok("objects can be listed, uploaded, read in ranges and deleted");

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use oncelog_cluster::{Reachable, ReachableKind, reachable_states, timestamp};
+use oncelog_cluster::{ReachableKind, ReachableState, reachable_states, timestamp};
 use oncelog_config::Config;
 use oncelog_server::BackEnds;
 
@@ -30,7 +30,7 @@ struct State {
 }
 
 impl State {
-    fn of(state: Reachable, whole_wall_ms: Option<i64>) -> Self {
+    fn of(state: ReachableState, whole_wall_ms: Option<i64>) -> Self {
         let first = timestamp(state.first_wall_ms);
         let (kind, mut meaning) = match state.kind {
             ReachableKind::Checkpoint => ("checkpoint", "a checkpoint".to_owned()),

@@ -6,7 +6,7 @@ use clap::Args;
 use serde::de::DeserializeOwned;
 
 use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, call_admin, parse_body};
-use oncelog_admin_api::{ClusterView, Handover, Upgrade};
+use oncelog_admin_api::{ClusterView, HandoverReport, UpgradeReport};
 use oncelog_clock::Clock;
 use oncelog_config::HostPort;
 
@@ -44,7 +44,7 @@ fn call<T: DeserializeOwned>(port: &AdminPort, method: &str, path: &str, operato
 /// Returns once another broker serves as the leader.
 pub(crate) fn hand_over(port: &AdminPort, operator: &str, to: Option<i32>) -> Result<String, String> {
     let query = to.map(|node| format!("?to={node}")).unwrap_or_default();
-    let Handover { from, .. } = call(port, "POST", &format!("/v1/cluster/handover{query}"), operator)?;
+    let HandoverReport { from, .. } = call(port, "POST", &format!("/v1/cluster/handover{query}"), operator)?;
     let clock = Clock::system();
     loop {
         // If this is the old leader's port, it answers again when that broker follows.
@@ -67,10 +67,10 @@ pub(crate) fn hand_over(port: &AdminPort, operator: &str, to: Option<i32>) -> Re
 
 pub(crate) fn upgrade(port: &AdminPort, operator: &str) -> Result<String, String> {
     Ok(match call(port, "POST", "/v1/cluster/upgrade", operator)? {
-        Upgrade { previous_format, format } if previous_format == format => {
+        UpgradeReport { previous_format, format } if previous_format == format => {
             format!("The cluster writes format {format}, and its brokers know no newer one.\n")
         }
-        Upgrade { format, .. } => {
+        UpgradeReport { format, .. } => {
             format!("The cluster now writes format {format}. Releases without it can no longer join.\n")
         }
     })

@@ -18,7 +18,7 @@ use clap::{Args, Subcommand};
 
 use oncelog_admin_api::client::AdminPort;
 use oncelog_clock::Clock;
-use oncelog_cluster::{Progress, Setup, timestamp};
+use oncelog_cluster::{ClusterSetup, CommandProgress, timestamp};
 use oncelog_config::Config;
 use oncelog_server::BackEnds;
 use oncelog_store::dir_lock::DirLock;
@@ -116,7 +116,7 @@ impl Cluster {
 /// The command has a cache of its own, because a halted broker may be running in the same data directory.
 fn with_cache<T>(
     config: &Config,
-    work: impl FnOnce(&Setup, &dyn Fn(Progress<'_>)) -> Result<T, String>,
+    work: impl FnOnce(&ClusterSetup, &dyn Fn(CommandProgress<'_>)) -> Result<T, String>,
 ) -> Result<T, String> {
     with_cache_of(BackEnds::of(&config.cluster)?, config, work)
 }
@@ -124,7 +124,7 @@ fn with_cache<T>(
 fn with_cache_of<T>(
     back_ends: BackEnds,
     config: &Config,
-    work: impl FnOnce(&Setup, &dyn Fn(Progress<'_>)) -> Result<T, String>,
+    work: impl FnOnce(&ClusterSetup, &dyn Fn(CommandProgress<'_>)) -> Result<T, String>,
 ) -> Result<T, String> {
     let dir = config.data_dir.join(format!("{CACHE_PREFIX}{}", std::process::id()));
     let lock =
@@ -135,9 +135,9 @@ fn with_cache_of<T>(
     remove_stale_caches(&config.data_dir);
     let clock = Clock::system();
     let display = ProgressLine::new(Clock::system());
-    let show = |progress: Progress<'_>| match progress {
-        Progress::Stage(text) => display.stage(text),
-        Progress::Bytes { doing, done, total } => {
+    let show = |progress: CommandProgress<'_>| match progress {
+        CommandProgress::Stage(text) => display.stage(text),
+        CommandProgress::Bytes { doing, done, total } => {
             display.share(doing, done, total, &oncelog_tools::size::decimal(total))
         }
     };

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use oncelog_clock::Clock;
-use oncelog_cluster::{Adoption, Progress, adopt, export};
+use oncelog_cluster::{CommandProgress, NodeAdoption, adopt, export};
 use oncelog_config::Config;
 use oncelog_engine::log::loss::LossNote;
 use oncelog_server::BackEnds;
@@ -15,10 +15,10 @@ use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::Disk;
 use oncelog_store::journal::is_kept_file;
 use oncelog_store::log::is_partition;
-use oncelog_store::meta::{Birth, Replica};
+use oncelog_store::meta::{MetaOrigin, MetaReplica};
 use oncelog_store::names::{META, META_WAL, partition_file};
 use oncelog_store::os_disk::OsDisk;
-use oncelog_store::restored::{self, Completeness};
+use oncelog_store::restored::{self, RestoreCompleteness};
 use oncelog_store::unfinished::refuse_unfinished_copy;
 use oncelog_tools::{backup, size, verify};
 
@@ -73,11 +73,11 @@ impl Adopt {
         let note = self.note(&disk).map_err(|error| format!("{label}: {error}"))?;
         let back_ends = BackEnds::for_new_cluster(&config.cluster)?;
         let (id, adopted, completeness) = with_cache_of(back_ends, config, |setup, progress| {
-            progress(Progress::Stage("verifying the files"));
+            progress(CommandProgress::Stage("verifying the files"));
             let completeness = match check_source(&disk, root)? {
                 Source::Backup | Source::Copy => backup::declared(self.is_final),
-                Source::Restored => Completeness::MayLackWrites,
-                Source::StoppedNode => Completeness::Final,
+                Source::Restored => RestoreCompleteness::MayLackWrites,
+                Source::StoppedNode => RestoreCompleteness::Final,
             };
             for name in [META, META_WAL].into_iter().filter(|name| root.join(name).exists()) {
                 // A copy of the file's mode could be read-only.
@@ -86,9 +86,9 @@ impl Adopt {
                     .and_then(|mut from| io::copy(&mut from, &mut copy))
                     .map_err(failed)?;
             }
-            let id = Replica::adopt(&setup.cache_root).map_err(|error| error.to_string())?;
-            let loss = (completeness == Completeness::MayLackWrites).then_some(&note);
-            let adoption = Adoption { cluster_id: &id, disk: &disk, paths: &paths, is_draft: self.draft, loss };
+            let id = MetaReplica::adopt(&setup.cache_root).map_err(|error| error.to_string())?;
+            let loss = (completeness == RestoreCompleteness::MayLackWrites).then_some(&note);
+            let adoption = NodeAdoption { cluster_id: &id, disk: &disk, paths: &paths, is_draft: self.draft, loss };
             let adopted = adopt(setup, &adoption, progress).map_err(|error| error.to_string())?;
             Ok((id, adopted, completeness))
         })?;
@@ -99,7 +99,7 @@ impl Adopt {
                 .to_owned()
         } else {
             let mut effect = backup::effect_on_clients(completeness).to_owned();
-            if completeness == Completeness::MayLackWrites {
+            if completeness == RestoreCompleteness::MayLackWrites {
                 effect = format!("{effect}\n{}", backup::effect_on_offsets(note.size, note.certainty()));
             }
             format!("Start its brokers on an empty data_dir, and do not start the single node again. {effect}")
@@ -156,7 +156,7 @@ fn check_source(disk: &OsDisk, root: &Path) -> Result<Source, String> {
         Source::Backup
     } else if restored::is_marked(disk).map_err(|error| error.to_string())? {
         Source::Restored
-    } else if found.birth == Birth::Copied {
+    } else if found.birth == MetaOrigin::Copied {
         Source::Copy
     } else {
         Source::StoppedNode
@@ -177,7 +177,7 @@ impl Export {
         let (exported, bytes) = with_cache(config, |setup, progress| {
             backup::create(&self.target, |to| {
                 let exported = export(setup, self.at, to, progress).map_err(|error| error.to_string())?;
-                progress(Progress::Stage("verifying the files"));
+                progress(CommandProgress::Stage("verifying the files"));
                 Ok(exported)
             })
         })?;

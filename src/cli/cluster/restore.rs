@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use clap::Args;
 
-use oncelog_cluster::backend::Objects;
+use oncelog_cluster::backend::BucketObjects;
 use oncelog_cluster::{
-    AccessChanges, Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into,
+    AccessChanges, PartitionLoss, RescueUse, RestoreFencing, RestorePreview, RestoreRequest, RestoreResult, leave,
+    preview, restore, restore_into,
 };
 use oncelog_config::{Cluster, Config, DeclaredAcl};
 use oncelog_engine::Offset;
@@ -108,7 +109,7 @@ impl Restore {
         let target = target.transpose().map_err(DoctorError::Problem)?;
         let done = with_cache(config, |setup, progress| {
             let target = target.map(|target| waiting_target(target, setup));
-            let unopposed = |outcome| Preview { outcome, objections: Vec::new() };
+            let unopposed = |outcome| RestorePreview { outcome, objections: Vec::new() };
             let done = match &target {
                 _ if self.dry_run => preview(setup, request, target.as_ref(), progress),
                 Some(target) => restore_into(setup, request, target, progress).map(unopposed),
@@ -116,7 +117,7 @@ impl Restore {
             };
             done.map_err(|error| error.to_string())
         });
-        let Preview { outcome, objections } = done.map_err(DoctorError::Problem)?;
+        let RestorePreview { outcome, objections } = done.map_err(DoctorError::Problem)?;
         for line in self.report(&outcome) {
             writeln!(out, "{line}")?;
         }
@@ -126,7 +127,7 @@ impl Restore {
         Err(DoctorError::Problem(format!("this restore would be refused: {}", objections.join("; "))))
     }
 
-    fn report(&self, restored: &Restored) -> Vec<String> {
+    fn report(&self, restored: &RestoreResult) -> Vec<String> {
         let done = if self.dry_run { "Would restore" } else { "Restored" };
         let what = match &self.into {
             Some(_) if self.dry_run => "a copy of cluster",
@@ -139,12 +140,12 @@ impl Restore {
         lines.extend(access_lines(restored));
         let fenced = if self.dry_run { "It would fence" } else { "It has fenced" };
         lines.push(match restored.fenced {
-            Fenced::Everybody => format!(
+            RestoreFencing::Everybody => format!(
                 "{fenced} all producers and group members, because something may be lost. Open transactions are aborted."
             ),
-            Fenced::Nobody => format!("{fenced} nobody, because this is a final move. Clients continue as after a restart."),
+            RestoreFencing::Nobody => format!("{fenced} nobody, because this is a final move. Clients continue as after a restart."),
         });
-        if restored.fenced == Fenced::Everybody {
+        if restored.fenced == RestoreFencing::Everybody {
             lines.push(effect_on_offsets(self.gaps.options().size(), restored.lost_ends));
         }
         if self.dry_run {
@@ -163,18 +164,18 @@ impl Restore {
         lines
     }
 
-    fn losses(&self, restored: &Restored) -> Vec<String> {
+    fn losses(&self, restored: &RestoreResult) -> Vec<String> {
         let mut lines = Vec::new();
         let lost = match (&self.into, self.dry_run) {
             (Some(_), _) => "is not in the copy",
             (None, true) => "would be lost",
             (None, false) => "is lost",
         };
-        if restored.fenced == Fenced::Everybody && restored.has_journal {
+        if restored.fenced == RestoreFencing::Everybody && restored.has_journal {
             lines.push(format!(
                 "If the database is a copy that lagged behind, whatever was acknowledged after that time {lost}."
             ));
-        } else if restored.fenced == Fenced::Everybody {
+        } else if restored.fenced == RestoreFencing::Everybody {
             lines.push(format!("Whatever was acknowledged after that time {lost}."));
         }
         if let Some(wall_ms) = restored.later_wall_ms {
@@ -210,7 +211,7 @@ impl Restore {
     }
 }
 
-fn extent(restored: &Restored) -> String {
+fn extent(restored: &RestoreResult) -> String {
     let time = timestamp(restored.wall_ms);
     if restored.has_journal {
         format!("with all that the database still had, as of {time}")
@@ -221,13 +222,13 @@ fn extent(restored: &Restored) -> String {
     }
 }
 
-fn later_records(losses: &[Loss]) -> Vec<String> {
+fn later_records(losses: &[PartitionLoss]) -> Vec<String> {
     if losses.is_empty() {
         return Vec::new();
     }
     let total = size::decimal(losses.iter().map(|loss| loss.bytes).sum());
     let mut lines = vec![format!("About {total} of later records are left out:")];
-    let mut largest: Vec<&Loss> = losses.iter().collect();
+    let mut largest: Vec<&PartitionLoss> = losses.iter().collect();
     largest.sort_by_key(|loss| std::cmp::Reverse(loss.bytes));
     let named = largest.iter().take(NAMED_LOSSES);
     lines.extend(named.map(|loss| format!("  {}: {}", loss.partition, size::decimal(loss.bytes))));
@@ -237,7 +238,7 @@ fn later_records(losses: &[Loss]) -> Vec<String> {
     lines
 }
 
-fn access_lines(restored: &Restored) -> Vec<String> {
+fn access_lines(restored: &RestoreResult) -> Vec<String> {
     let AccessChanges { revived_users, earlier_passwords, removed_users, revived_acls, removed_acls, users, acls } =
         &restored.access;
     let of_users = |users: &[String]| -> Vec<String> { users.iter().map(|user| escape(user)).collect() };
@@ -251,7 +252,7 @@ fn access_lines(restored: &Restored) -> Vec<String> {
         ("Removed ACLs that come back", of_acls(revived_acls), usize::MAX),
         ("Later ACLs that are left out", of_acls(removed_acls), usize::MAX),
     ];
-    if restored.fenced == Fenced::Everybody {
+    if restored.fenced == RestoreFencing::Everybody {
         lists.push(("All restored users; repeat any later deletion or new password", of_users(users), NAMED_RULES));
         lists.push(("All restored ACLs; repeat any later change", of_acls(acls), NAMED_RULES));
     }
@@ -267,7 +268,7 @@ fn access_lines(restored: &Restored) -> Vec<String> {
 }
 
 /// The copy is reached with the same endpoint and credentials as the original.
-fn open_target(settings: &Cluster, url: &str) -> Result<Arc<dyn Objects>, String> {
+fn open_target(settings: &Cluster, url: &str) -> Result<Arc<dyn BucketObjects>, String> {
     if is_within(url, settings.bucket.as_deref().unwrap_or_default()) {
         return Err("--into must name a prefix outside cluster.bucket, which is only read".to_owned());
     }

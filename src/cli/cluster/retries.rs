@@ -10,9 +10,10 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use oncelog_cluster::backend::{
-    Bounds, Halt, Identity, Listed, Member, Objects, Outage, Position, Roster, Row, SharedJournal, Unavailable,
+    BucketObjects, ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, ListedObject, MemberRoster,
+    Outage, RosterRow, SharedJournal, Unavailable,
 };
-use oncelog_cluster::{Bucket, FIRST_RETRY_MS, Setup, Timing};
+use oncelog_cluster::{Bucket, ClusterSetup, ClusterTiming, FIRST_RETRY_MS};
 
 #[cfg(test)]
 mod tests;
@@ -28,12 +29,12 @@ const REMINDER_MS: i64 = 30_000;
 type Say = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// Makes the calls of both back ends wait, and say so on standard error.
-pub(super) fn waiting(setup: Setup) -> Setup {
+pub(super) fn waiting(setup: ClusterSetup) -> ClusterSetup {
     waiting_with(setup, Arc::new(say))
 }
 
 /// The same for the bucket that a copy is written to.
-pub(super) fn waiting_target(target: Arc<dyn Objects>, setup: &Setup) -> Arc<dyn Objects> {
+pub(super) fn waiting_target(target: Arc<dyn BucketObjects>, setup: &ClusterSetup) -> Arc<dyn BucketObjects> {
     let waiter = Waiter::new("the copy's bucket", Arc::clone(&setup.timing), Arc::new(say));
     Arc::new(Patient { inner: target, waiter })
 }
@@ -44,11 +45,11 @@ fn say(line: &str) {
     drop(writeln!(io::stderr(), "{erase}{line}"));
 }
 
-fn waiting_with(setup: Setup, say: Say) -> Setup {
+fn waiting_with(setup: ClusterSetup, say: Say) -> ClusterSetup {
     let database = Waiter::new("the database", Arc::clone(&setup.timing), Arc::clone(&say));
     let bucket = Waiter::new("the bucket", Arc::clone(&setup.timing), say);
     let connect = setup.connect;
-    Setup {
+    ClusterSetup {
         connect: Arc::new(move || Box::new(Patient { inner: connect(), waiter: Arc::clone(&database) })),
         objects: Arc::new(Patient { inner: setup.objects, waiter: bucket }),
         ..setup
@@ -58,7 +59,7 @@ fn waiting_with(setup: Setup, say: Say) -> Setup {
 /// Waits for one back end. All threads and connections share it, so an outage is reported once.
 struct Waiter {
     name: &'static str,
-    timing: Arc<dyn Timing>,
+    timing: Arc<dyn ClusterTiming>,
     say: Say,
     contact: Mutex<Contact>,
 }
@@ -71,7 +72,7 @@ struct Contact {
 }
 
 impl Waiter {
-    fn new(name: &'static str, timing: Arc<dyn Timing>, say: Say) -> Arc<Self> {
+    fn new(name: &'static str, timing: Arc<dyn ClusterTiming>, say: Say) -> Arc<Self> {
         Arc::new(Self { name, timing, say, contact: Mutex::default() })
     }
 
@@ -126,7 +127,7 @@ struct Patient<T> {
     waiter: Arc<Waiter>,
 }
 
-impl Objects for Patient<Arc<dyn Objects>> {
+impl BucketObjects for Patient<Arc<dyn BucketObjects>> {
     fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
         self.waiter.repeat(|| self.inner.put(name, bytes.clone()))
     }
@@ -141,11 +142,11 @@ impl Objects for Patient<Arc<dyn Objects>> {
         })?
     }
 
-    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+    fn list(&self, folder: &str) -> Result<Vec<ListedObject>, Unavailable> {
         self.waiter.repeat(|| self.inner.list(folder))
     }
 
-    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<ListedObject>, Unavailable> {
         self.waiter.repeat(|| self.inner.list_after(folder, after, most))
     }
 
@@ -159,16 +160,16 @@ impl Objects for Patient<Arc<dyn Objects>> {
 }
 
 impl SharedJournal for Patient<Box<dyn SharedJournal>> {
-    fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {
+    fn identity(&mut self) -> Result<Option<ClusterIdentity>, Unavailable> {
         self.waiter.repeat(|| self.inner.identity())
     }
 
-    fn create(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+    fn create(&mut self, id: &str, first: &FrameRow) -> Result<(), Unavailable> {
         self.waiter.repeat(|| self.inner.create(id, first))
     }
 
     /// If only the answer was lost, brokers may be serving the new journal. Replacing it again would lose their records.
-    fn recreate(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+    fn recreate(&mut self, id: &str, first: &FrameRow) -> Result<(), Unavailable> {
         let mut was_tried = false;
         self.waiter.repeat(|| {
             if was_tried && self.inner.identity()?.is_some() && self.inner.bounds()?.last.number >= first.at.number {
@@ -180,27 +181,27 @@ impl SharedJournal for Patient<Box<dyn SharedJournal>> {
     }
 
     /// If only the answer was lost, the repeated append returns false. The caller's resync then finds the frame.
-    fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
+    fn append(&mut self, after: FramePosition, row: &FrameRow) -> Result<bool, Unavailable> {
         self.waiter.repeat(|| self.inner.append(after, row))
     }
 
-    fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
+    fn read(&mut self, after: FramePosition) -> Result<Vec<FrameRow>, Unavailable> {
         self.waiter.repeat(|| self.inner.read(after))
     }
 
-    fn contains(&mut self, at: Position) -> Result<bool, Unavailable> {
+    fn contains(&mut self, at: FramePosition) -> Result<bool, Unavailable> {
         self.waiter.repeat(|| self.inner.contains(at))
     }
 
-    fn bounds(&mut self) -> Result<Bounds, Unavailable> {
+    fn bounds(&mut self) -> Result<JournalBounds, Unavailable> {
         self.waiter.repeat(|| self.inner.bounds())
     }
 
-    fn trim(&mut self, at: Position) -> Result<bool, Unavailable> {
+    fn trim(&mut self, at: FramePosition) -> Result<bool, Unavailable> {
         self.waiter.repeat(|| self.inner.trim(at))
     }
 
-    fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable> {
+    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<MemberRoster, Unavailable> {
         self.waiter.repeat(|| self.inner.announce(me, leads))
     }
 
@@ -212,7 +213,7 @@ impl SharedJournal for Patient<Box<dyn SharedJournal>> {
         self.waiter.repeat(|| self.inner.forget(node, trace))
     }
 
-    fn halt(&mut self, halt: &Halt) -> Result<(), Unavailable> {
+    fn halt(&mut self, halt: &HaltReason) -> Result<(), Unavailable> {
         self.waiter.repeat(|| self.inner.halt(halt))
     }
 }

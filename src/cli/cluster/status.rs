@@ -3,10 +3,10 @@
 use serde::Serialize;
 
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::{Halt, SharedJournal, Unavailable};
-use oncelog_cluster::findings::Finding;
+use oncelog_cluster::backend::{HaltReason, SharedJournal, Unavailable};
+use oncelog_cluster::findings::ServiceFinding;
 use oncelog_cluster::members::differences::{differences, unfit_members};
-use oncelog_cluster::members::{Contact, Description};
+use oncelog_cluster::members::{BrokerDescription, MemberContact};
 use oncelog_cluster::{Bucket, BucketUsage, PossibleLoss};
 use oncelog_config::Config;
 use oncelog_server::{BackEnds, open_database};
@@ -30,7 +30,7 @@ struct Status {
 #[derive(Serialize)]
 struct Database {
     #[serde(serialize_with = "as_reason")]
-    halted: Option<Halt>,
+    halted: Option<HaltReason>,
     has_synchronous_standby: bool,
     first_group: i64,
     last_group: i64,
@@ -42,8 +42,8 @@ struct Database {
     possible_losses: Vec<PossibleLoss>,
 }
 
-fn as_reason<S: serde::Serializer>(halted: &Option<Halt>, to: S) -> Result<S::Ok, S::Error> {
-    halted.as_ref().map(Halt::reason).serialize(to)
+fn as_reason<S: serde::Serializer>(halted: &Option<HaltReason>, to: S) -> Result<S::Ok, S::Error> {
+    halted.as_ref().map(HaltReason::reason).serialize(to)
 }
 
 #[derive(Serialize)]
@@ -64,9 +64,10 @@ struct Member {
 }
 
 impl Member {
-    fn of(member: Description) -> Self {
-        let Description { node: node_id, leads: is_leader, position: group, release, format, condition, .. } = member;
-        let Contact { rack, listeners, .. } = member.contact.unwrap_or_default();
+    fn of(member: BrokerDescription) -> Self {
+        let BrokerDescription { node: node_id, leads: is_leader, position: group, release, format, condition, .. } =
+            member;
+        let MemberContact { rack, listeners, .. } = member.contact.unwrap_or_default();
         let state = condition.as_str();
         let lag_ms = condition.lag_ms;
         let addresses = listeners.iter().map(|(_, address)| address.to_string()).collect();
@@ -148,14 +149,15 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
     if let Some(Database { halted, members, findings, .. }) = &database {
         problems.extend_from_slice(findings);
         let has_leader = members.iter().any(|member| member.is_leader);
-        problems
-            .extend(halted.as_ref().map(Halt::advice).or_else(|| (!has_leader).then(|| "no broker leads".to_owned())));
+        problems.extend(
+            halted.as_ref().map(HaltReason::advice).or_else(|| (!has_leader).then(|| "no broker leads".to_owned())),
+        );
     }
     if let Some(database) = &mut database
         && let Some(facts) = noted(open_database(&config.cluster)?.inspect(), &mut problems)
     {
         for finding in facts.findings(oncelog_server::database_needs(&config.cluster)) {
-            database.has_synchronous_standby &= finding != Finding::StandbyAway;
+            database.has_synchronous_standby &= finding != ServiceFinding::StandbyAway;
             let list = if finding.is_problem() { &mut problems } else { &mut notes };
             list.push(finding.to_string());
         }
@@ -189,7 +191,7 @@ fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unava
     let identity = journal.identity()?.ok_or_else(|| Unavailable::new("the database holds no cluster".to_owned()))?;
     let roster = journal.announce(None, false)?;
     let bounds = journal.bounds()?;
-    let members = Description::all(&roster);
+    let members = BrokerDescription::all(&roster);
     let database = Database {
         findings: [unfit_members(&members), differences(&members)].concat(),
         possible_losses: members.iter().filter_map(|member| member.condition.possible_loss).collect(),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use oncelog_client::{ClientError, Cluster, Membership, PartitionName, must_rejoin};
+use oncelog_client::{ClientError, ClusterClient, GroupMembership, PartitionName, must_rejoin};
 
 use super::Offsets;
 use crate::streaming::retrying;
@@ -26,9 +26,9 @@ pub(super) struct Group<'a> {
 
 enum State {
     Outside,
-    Member(Membership),
+    Member(GroupMembership),
     /// A rebalance has begun. The member may still commit, and must then join again.
-    Rebalancing(Membership),
+    Rebalancing(GroupMembership),
 }
 
 impl<'a> Group<'a> {
@@ -49,7 +49,7 @@ impl<'a> Group<'a> {
     }
 
     /// Joins, and returns the position in each assigned partition: the committed offset, or else the one in `starts`.
-    pub(super) async fn join(&mut self, cluster: &mut Cluster, starts: &Offsets) -> Result<Offsets, ClientError> {
+    pub(super) async fn join(&mut self, cluster: &mut ClusterClient, starts: &Offsets) -> Result<Offsets, ClientError> {
         let parts: Vec<PartitionName> = starts.keys().cloned().collect();
         let member = retrying(self.timeout, async || match cluster.join(self.name, &parts, self.membership()).await {
             // The coordinator has dropped the earlier member.
@@ -82,14 +82,14 @@ impl<'a> Group<'a> {
     }
 
     /// Fails if the group has gone on without this member. The records are then printed again, here or by another member.
-    pub(super) async fn commit(&mut self, cluster: &mut Cluster) -> Result<(), ClientError> {
+    pub(super) async fn commit(&mut self, cluster: &mut ClusterClient) -> Result<(), ClientError> {
         let Some(member) = self.membership().filter(|_| !self.uncommitted.is_empty()) else { return Ok(()) };
         let committed = retrying(self.timeout, async || cluster.commit(member, &self.uncommitted).await).await;
         self.last_sent.clone_from(&self.uncommitted);
         committed.map(|()| self.uncommitted.clear())
     }
 
-    pub(super) async fn heartbeat_if_due(&mut self, cluster: &mut Cluster) -> Result<(), ClientError> {
+    pub(super) async fn heartbeat_if_due(&mut self, cluster: &mut ClusterClient) -> Result<(), ClientError> {
         let is_due = self.last_heartbeat.elapsed() >= HEARTBEAT_INTERVAL;
         let Some(member) = self.membership().filter(|_| is_due) else { return Ok(()) };
         let result = retrying(self.timeout, async || cluster.heartbeat(member).await).await;
@@ -117,14 +117,14 @@ impl<'a> Group<'a> {
     }
 
     /// Commits, and leaves so that the next member need not wait for this one's session to expire.
-    pub(super) async fn leave(&mut self, cluster: &mut Cluster) -> Result<(), ClientError> {
+    pub(super) async fn leave(&mut self, cluster: &mut ClusterClient) -> Result<(), ClientError> {
         let committed = self.commit(cluster).await;
         let Some(member) = self.membership() else { return committed };
         let left = cluster.leave(member).await;
         committed.and(self.note_rebalance(left))
     }
 
-    fn membership(&self) -> Option<&Membership> {
+    fn membership(&self) -> Option<&GroupMembership> {
         match &self.state {
             State::Outside => None,
             State::Member(member) | State::Rebalancing(member) => Some(member),

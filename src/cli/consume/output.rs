@@ -9,12 +9,15 @@ use bytes::Bytes;
 
 use oncelog_client::{ClientError, PartitionName, decompress};
 use oncelog_clock::Clock;
-use oncelog_config::{Config, ConfigError, Environment, Flags, SchemaRegistry};
+use oncelog_config::{Config, ConfigError, ConfigFlags, Environment, SchemaRegistry};
 use oncelog_engine::SortedMap;
-use oncelog_engine::batch::contents::Contents;
-use oncelog_engine::batch::{Header, RecordsError};
-use oncelog_payload::json_line::{self, Transaction};
-use oncelog_payload::{Decoder, Filter, Framed, Meaning, Obstacle, Registry, Search, Shown, Verdict};
+use oncelog_engine::batch::contents::BatchContents;
+use oncelog_engine::batch::{BatchHeader, RecordsError};
+use oncelog_payload::json_line::{self, RecordTxn};
+use oncelog_payload::{
+    RecordDecoder, RecordSearch, RegistryClient, SchemaFramed, SearchFilter, SearchObstacle, SearchVerdict,
+    ShownRecord, ValueMeaning,
+};
 use oncelog_tools::progress::ProgressLine;
 
 use crate::table::{escape, warn};
@@ -28,7 +31,7 @@ pub(crate) const SCHEMA_CACHE_BYTES: usize = 16 << 20;
 const REGISTRY_PATIENCE: Duration = Duration::from_secs(30);
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Stop {
+pub(crate) enum ConsumeStop {
     #[error("{0}")]
     Client(#[from] ClientError),
     #[error("cannot write to standard output: {0}")]
@@ -53,12 +56,12 @@ pub(crate) enum Registered {
 impl Registered {
     /// Finds the registry in the settings, unless it is `named`. Unless the command line asks for settings, a mistake in
     /// them is reported only if a value needs the registry.
-    pub(crate) fn find(named: Option<&str>, mut flags: Flags) -> Result<Self, ConfigError> {
+    pub(crate) fn find(named: Option<&str>, mut flags: ConfigFlags) -> Result<Self, ConfigError> {
         let setting =
             |url: &str| ("console.schema_registry".to_owned(), url.to_owned(), "--schema-registry".to_owned());
         flags.set.extend(named.map(setting));
         match Config::schema_registry(&flags, &Environment::of_process()) {
-            Err(error) if flags == Flags::default() => Ok(Self::Unknown(error)),
+            Err(error) if flags == ConfigFlags::default() => Ok(Self::Unknown(error)),
             found => Ok(found?.map_or(Self::Absent, Self::At)),
         }
     }
@@ -81,14 +84,14 @@ pub(crate) struct Piece {
     pub(crate) offsets: Range<i64>,
     pub(crate) grouping: Grouping,
     /// Without grouping: the transactions of the batches that are not known to be committed, by their base offsets.
-    pub(crate) uncommitted: SortedMap<i64, Transaction>,
+    pub(crate) uncommitted: SortedMap<i64, RecordTxn>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Grouping {
     None,
     WithoutTransaction,
-    In(Transaction),
+    In(RecordTxn),
 }
 
 impl Piece {
@@ -125,15 +128,15 @@ enum Undecoded {
 
 pub(crate) struct Output {
     form: Form,
-    registry: Option<Arc<Registry>>,
-    search: Search,
+    registry: Option<Arc<RegistryClient>>,
+    search: RecordSearch,
     undecoded: Undecoded,
     /// How to get a value with a schema id decoded, if no registry is set.
     advice: Option<String>,
     /// What standard error was told last, so that it is not told for each record.
     told: String,
     /// How many records the search could not judge.
-    unsearched: SortedMap<Obstacle, u64>,
+    unsearched: SortedMap<SearchObstacle, u64>,
     pub(super) progress: ProgressLine,
     /// What the last heading was for.
     heading: Option<(PartitionName, Grouping)>,
@@ -141,15 +144,17 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    pub(crate) fn new(form: Form, registered: Registered, filter: &Filter) -> Result<Self, String> {
+    pub(crate) fn new(form: Form, registered: Registered, filter: &SearchFilter) -> Result<Self, String> {
         let usual = if io::stdout().is_terminal() { Undecoded::Label } else { Undecoded::Bytes };
         let (registry, undecoded, advice) = match registered {
-            Registered::At(settings) => (Some(Arc::new(Registry::new(&settings, SCHEMA_CACHE_BYTES)?)), usual, None),
+            Registered::At(settings) => {
+                (Some(Arc::new(RegistryClient::new(&settings, SCHEMA_CACHE_BYTES)?)), usual, None)
+            }
             Registered::Absent => (None, usual, Some("--schema-registry URL decodes it".to_owned())),
             Registered::Unknown(error) => (None, usual, Some(format!("it is not decoded: {error}"))),
             Registered::Unwanted => (None, Undecoded::Raw, None),
         };
-        let search = Search::new(filter);
+        let search = RecordSearch::new(filter);
         let told = String::new();
         Ok(Self {
             form,
@@ -170,7 +175,7 @@ impl Output {
         mut self,
         piece: Piece,
         max_records: u64,
-    ) -> tokio::task::JoinHandle<(Self, Printed, Result<(), Stop>)> {
+    ) -> tokio::task::JoinHandle<(Self, Printed, Result<(), ConsumeStop>)> {
         tokio::task::spawn_blocking(move || {
             let mut printed = Printed { next: piece.offsets.start, records: 0 };
             let result = self.print_now(&piece, max_records, &mut printed);
@@ -178,11 +183,11 @@ impl Output {
         })
     }
 
-    fn print_now(&mut self, piece: &Piece, max_records: u64, printed: &mut Printed) -> Result<(), Stop> {
-        let mut decoder = Decoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
+    fn print_now(&mut self, piece: &Piece, max_records: u64, printed: &mut Printed) -> Result<(), ConsumeStop> {
+        let mut decoder = RecordDecoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
         let mut end = piece.offsets.end;
         'batches: for batch in &piece.batches {
-            let uncommitted = Header::read(batch).and_then(|header| piece.uncommitted.get(&header.base_offset));
+            let uncommitted = BatchHeader::read(batch).and_then(|header| piece.uncommitted.get(&header.base_offset));
             for record in decompress(batch, usize::MAX)?.records() {
                 let record = record.map_err(ClientError::from)?;
                 if record.offset >= end || printed.records == max_records {
@@ -191,14 +196,16 @@ impl Output {
                 }
                 let shown = match self.undecoded {
                     _ if record.offset < piece.offsets.start => continue,
-                    Undecoded::Raw => Shown { record: &record, key: None, value: None },
+                    Undecoded::Raw => ShownRecord { record: &record, key: None, value: None },
                     Undecoded::Label | Undecoded::Bytes => decoder.show(&piece.part.topic, &record),
                 };
-                match self.search.decide(&shown).map_err(Stop::Unsearched)? {
-                    Verdict::Match => {}
-                    Verdict::Miss => continue,
-                    Verdict::Unsearched(Obstacle::IdInHeader) if self.undecoded == Undecoded::Raw => continue,
-                    Verdict::Unsearched(obstacle) => {
+                match self.search.decide(&shown).map_err(ConsumeStop::Unsearched)? {
+                    SearchVerdict::Match => {}
+                    SearchVerdict::Miss => continue,
+                    SearchVerdict::Unsearched(SearchObstacle::IdInHeader) if self.undecoded == Undecoded::Raw => {
+                        continue;
+                    }
+                    SearchVerdict::Unsearched(obstacle) => {
                         self.pass_over(obstacle, &piece.part, &shown);
                         continue;
                     }
@@ -221,14 +228,14 @@ impl Output {
     pub(super) fn print_lines(
         mut self,
         lines: Vec<Line>,
-    ) -> tokio::task::JoinHandle<(Self, Result<Option<i64>, Stop>)> {
+    ) -> tokio::task::JoinHandle<(Self, Result<Option<i64>, ConsumeStop>)> {
         tokio::task::spawn_blocking(move || {
             let result = self.print_lines_now(&lines);
             (self, result)
         })
     }
 
-    fn print_lines_now(&mut self, lines: &[Line]) -> Result<Option<i64>, Stop> {
+    fn print_lines_now(&mut self, lines: &[Line]) -> Result<Option<i64>, ConsumeStop> {
         for line in lines {
             let start = self.text.len();
             let fits = self.format_line(line);
@@ -246,20 +253,20 @@ impl Output {
     }
 
     /// Returns whether the line fits.
-    fn format_line(&mut self, Line { number, id, ended_unix_ms, batches }: &Line) -> Result<bool, Stop> {
+    fn format_line(&mut self, Line { number, id, ended_unix_ms, batches }: &Line) -> Result<bool, ConsumeStop> {
         let start = self.text.len();
         let id = serde_json::Value::from(id.as_str());
         write!(self.text, r#"{{"number":{number},"id":{id},"ended_unix_ms":{ended_unix_ms},"records":["#)?;
-        let mut decoder = Decoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
+        let mut decoder = RecordDecoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
         for (part, batch) in batches {
-            let contents = match Contents::of(batch, MAX_LINE_BYTES) {
+            let contents = match BatchContents::of(batch, MAX_LINE_BYTES) {
                 Err(RecordsError::OverBudget) => return Ok(false),
                 contents => contents.map_err(ClientError::from)?,
             };
             for record in contents.records() {
                 let record = record.map_err(ClientError::from)?;
                 let shown = match self.undecoded {
-                    Undecoded::Raw => Shown { record: &record, key: None, value: None },
+                    Undecoded::Raw => ShownRecord { record: &record, key: None, value: None },
                     Undecoded::Label | Undecoded::Bytes => decoder.show(&part.topic, &record),
                 };
                 json_line::write(&part.topic, part.index, &shown, None, &mut self.text).map_err(io::Error::from)?;
@@ -275,17 +282,17 @@ impl Output {
     }
 
     /// The first such record is named at once, because a search that follows the log has no end.
-    fn pass_over(&mut self, obstacle: Obstacle, part: &PartitionName, shown: &Shown<'_>) {
+    fn pass_over(&mut self, obstacle: SearchObstacle, part: &PartitionName, shown: &ShownRecord<'_>) {
         let count = self.unsearched.entry(obstacle).or_default();
         *count += 1;
         if *count > 1 {
             return;
         }
-        let why = match shown.undecoded().filter(|_| obstacle == Obstacle::Undecoded) {
-            Some(Framed { schema_id, meaning: Meaning::Undecoded(why) | Meaning::Unanswered(why) }) => {
+        let why = match shown.undecoded().filter(|_| obstacle == SearchObstacle::Undecoded) {
+            Some(SchemaFramed { schema_id, meaning: ValueMeaning::Undecoded(why) | ValueMeaning::Unanswered(why) }) => {
                 format!("it has the schema id {schema_id}, and is not decoded: {why}")
             }
-            Some(Framed { schema_id, .. }) => {
+            Some(SchemaFramed { schema_id, .. }) => {
                 format!("it seems to have the schema id {schema_id}; {}", self.advice.as_deref().unwrap_or_default())
             }
             None => obstacle.describe(1),
@@ -295,13 +302,13 @@ impl Output {
     }
 
     /// Fails if the search could not judge some records, so that no script takes the result for complete.
-    pub(super) fn finish(self) -> Result<(), Stop> {
+    pub(super) fn finish(self) -> Result<(), ConsumeStop> {
         self.progress.erase();
         let gaps: Vec<_> = self.unsearched.iter().map(|(obstacle, count)| obstacle.describe(*count)).collect();
         if gaps.is_empty() {
             Ok(())
         } else {
-            Err(Stop::Unsearched(format!("the search is incomplete: {}", gaps.join("; "))))
+            Err(ConsumeStop::Unsearched(format!("the search is incomplete: {}", gaps.join("; "))))
         }
     }
 
@@ -318,8 +325,8 @@ impl Output {
     fn format(
         &mut self,
         Piece { part, grouping, .. }: &Piece,
-        uncommitted: Option<&Transaction>,
-        shown: &Shown<'_>,
+        uncommitted: Option<&RecordTxn>,
+        shown: &ShownRecord<'_>,
     ) -> io::Result<()> {
         let transaction = if let Grouping::In(transaction) = grouping { Some(transaction) } else { None };
         let Form::Text { key_separator, names_topic } = &self.form else {
@@ -340,9 +347,9 @@ impl Output {
         for (bytes, framed, after) in key.into_iter().chain([(shown.record.value, &shown.value, "\n")]) {
             let bytes = bytes.unwrap_or_default();
             let why = framed.as_ref().and_then(|framed| match &framed.meaning {
-                Meaning::Decoded { .. } => None,
-                Meaning::Unknown => Some((framed.schema_id, self.advice.clone()?)),
-                Meaning::Undecoded(why) | Meaning::Unanswered(why) => (self.undecoded == Undecoded::Bytes)
+                ValueMeaning::Decoded { .. } => None,
+                ValueMeaning::Unknown => Some((framed.schema_id, self.advice.clone()?)),
+                ValueMeaning::Undecoded(why) | ValueMeaning::Unanswered(why) => (self.undecoded == Undecoded::Bytes)
                     .then(|| (framed.schema_id, format!("it is not decoded: {why}"))),
             });
             if let Some((schema_id, why)) = why.filter(|(_, why)| *why != self.told) {
@@ -375,17 +382,17 @@ fn without_controls(bytes: &[u8]) -> String {
     text
 }
 
-fn label(Framed { schema_id, meaning }: &Framed, bytes: usize) -> String {
+fn label(SchemaFramed { schema_id, meaning }: &SchemaFramed, bytes: usize) -> String {
     match meaning {
-        Meaning::Decoded { json, .. } => json.clone(),
-        Meaning::Unknown => format!("(schema {schema_id}, {bytes} bytes)"),
-        Meaning::Undecoded(why) | Meaning::Unanswered(why) => {
+        ValueMeaning::Decoded { json, .. } => json.clone(),
+        ValueMeaning::Unknown => format!("(schema {schema_id}, {bytes} bytes)"),
+        ValueMeaning::Undecoded(why) | ValueMeaning::Unanswered(why) => {
             format!("(schema {schema_id}, {bytes} bytes, not decoded: {})", why.replace(char::is_control, " "))
         }
     }
 }
 
-fn describe(Transaction { producer_id, first_offset, marker_offset, state }: &Transaction) -> String {
+fn describe(RecordTxn { producer_id, first_offset, marker_offset, state }: &RecordTxn) -> String {
     let marker = marker_offset.map(|offset| format!(", marker at {offset}")).unwrap_or_default();
     let first = first_offset.map(|offset| format!(", from offset {offset}")).unwrap_or_default();
     format!("{} transaction of producer {producer_id}{first}{marker}", state.name())

@@ -9,14 +9,14 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use tokio::time::{Instant, sleep, timeout};
 
 use oncelog_client::codes::{KAFKA_STORAGE_ERROR, UNKNOWN_TOPIC_OR_PARTITION};
-use oncelog_client::{ClientError, Cluster, Isolation, PartitionName, PartitionRead};
-use oncelog_engine::batch::Header;
+use oncelog_client::{ClientError, ClusterClient, Isolation, PartitionName, PartitionRead};
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::{Outcome, SortedMap, SortedSet};
-use oncelog_payload::json_line::{State, Transaction};
+use oncelog_payload::json_line::{RecordTxn, RecordTxnState};
 
 use super::group::{Group, HEARTBEAT_INTERVAL};
-use super::output::{Grouping, Output, Piece, Stop};
+use super::output::{ConsumeStop, Grouping, Output, Piece};
 use super::transactions::{MAX_KEPT_BYTES, Ready, Transactions};
 use super::{Bounds, Consume, NOWHERE, Offsets, Start, TopicIds};
 use crate::streaming::{Interrupt, retrying};
@@ -29,7 +29,7 @@ const QUIET_TIME_OF_LOGS: Duration = Duration::from_secs(5);
 
 pub(super) struct Printer<'a> {
     args: &'a Consume,
-    cluster: Cluster,
+    cluster: ClusterClient,
     bounds: Bounds,
     ids: TopicIds<'a>,
     group: Option<Group<'a>>,
@@ -47,7 +47,13 @@ pub(super) struct Printer<'a> {
 }
 
 impl<'a> Printer<'a> {
-    pub(super) fn new(args: &'a Consume, cluster: Cluster, bounds: Bounds, ids: TopicIds<'a>, output: Output) -> Self {
+    pub(super) fn new(
+        args: &'a Consume,
+        cluster: ClusterClient,
+        bounds: Bounds,
+        ids: TopicIds<'a>,
+        output: Output,
+    ) -> Self {
         let group = args.group.as_deref().map(|name| Group::new(name, args.broker.timeout));
         let positions = bounds.starts.clone();
         let remaining = args.max_records.unwrap_or(u64::MAX);
@@ -82,18 +88,18 @@ impl<'a> Printer<'a> {
             None => Ok(()),
         };
         match printed {
-            Err(Stop::Client(failure)) => Err(self.args.explain(&failure)),
-            Err(Stop::Unsearched(why) | Stop::Damaged(why) | Stop::Incomplete(why)) => Err(why),
-            Err(Stop::Output(error)) if error.kind() != io::ErrorKind::BrokenPipe => {
-                Err(Stop::Output(error).to_string())
+            Err(ConsumeStop::Client(failure)) => Err(self.args.explain(&failure)),
+            Err(ConsumeStop::Unsearched(why) | ConsumeStop::Damaged(why) | ConsumeStop::Incomplete(why)) => Err(why),
+            Err(ConsumeStop::Output(error)) if error.kind() != io::ErrorKind::BrokenPipe => {
+                Err(ConsumeStop::Output(error).to_string())
             }
-            Ok(()) | Err(Stop::Output(_)) => {
+            Ok(()) | Err(ConsumeStop::Output(_)) => {
                 left.map_err(|failure| format!("the group may get the last records again: {failure}"))
             }
         }
     }
 
-    async fn print_all(&mut self, interrupt: &Interrupt) -> Result<(), Stop> {
+    async fn print_all(&mut self, interrupt: &Interrupt) -> Result<(), ConsumeStop> {
         let is_search = self.args.is_search();
         let quiet_time = if io::stderr().is_terminal() { QUIET_TIME } else { QUIET_TIME_OF_LOGS };
         let began = Instant::now();
@@ -121,7 +127,7 @@ impl<'a> Printer<'a> {
                 self.suggest_tail();
                 match self.open_transactions() {
                     Some(hidden) if is_search && self.damaged.is_empty() => {
-                        return Err(Stop::Incomplete(format!("the search is incomplete, because {hidden}")));
+                        return Err(ConsumeStop::Incomplete(format!("the search is incomplete, because {hidden}")));
                     }
                     Some(hidden) => warn(&hidden),
                     None => {}
@@ -143,11 +149,11 @@ impl<'a> Printer<'a> {
                 self.show_progress();
             }
         }
-        if self.damaged.is_empty() { Ok(()) } else { Err(Stop::Damaged(describe_damage(&self.damaged))) }
+        if self.damaged.is_empty() { Ok(()) } else { Err(ConsumeStop::Damaged(describe_damage(&self.damaged))) }
     }
 
     /// A Fetch names its topics, so its records count only if they are still the same topics afterwards.
-    async fn fetch_current(&mut self, from: Offsets) -> Result<Vec<PartitionRead>, Stop> {
+    async fn fetch_current(&mut self, from: Offsets) -> Result<Vec<PartitionRead>, ConsumeStop> {
         let reads = self.fetch_readable(from).await;
         let has_waited = reads.as_ref().is_err_and(|failure| !is_unknown(failure));
         let patience = if has_waited { Duration::ZERO } else { self.args.broker.timeout };
@@ -158,14 +164,14 @@ impl<'a> Printer<'a> {
                 sleep(FETCH_WAIT).await;
                 Ok(Vec::new())
             }
-            (Ok(false) | Err(Stop::Client(_)), Err(failure)) => Err(failure.into()),
+            (Ok(false) | Err(ConsumeStop::Client(_)), Err(failure)) => Err(failure.into()),
             (Ok(false), Ok(reads)) => Ok(reads),
             (Err(stop), _) => Err(stop),
         }
     }
 
     /// With `--follow`, new partitions are read from their beginning. Returns whether a topic was created again.
-    async fn renew_topics(&mut self, patience: Duration) -> Result<bool, Stop> {
+    async fn renew_topics(&mut self, patience: Duration) -> Result<bool, ConsumeStop> {
         let mut is_any_new = false;
         for (name, known_id) in &mut self.ids {
             let first = self.args.first_partition(name);
@@ -175,7 +181,7 @@ impl<'a> Printer<'a> {
                 let is_other = |part: &PartitionName, _: &mut i64| &*part.topic != *name;
                 self.group.iter_mut().for_each(|group| group.forget(name));
                 if !self.args.follow {
-                    return Err(Stop::Incomplete(format!("{event} before it was read to its end")));
+                    return Err(ConsumeStop::Incomplete(format!("{event} before it was read to its end")));
                 }
                 warn(&format!("{event}, and is now read from its beginning"));
                 for offsets in [&mut self.positions, &mut self.bounds.starts, &mut self.bounds.ends, &mut self.damaged]
@@ -281,7 +287,7 @@ impl<'a> Printer<'a> {
         retrying(self.args.broker.timeout, fetch).await?
     }
 
-    async fn print(&mut self, read: PartitionRead) -> Result<(), Stop> {
+    async fn print(&mut self, read: PartitionRead) -> Result<(), ConsumeStop> {
         let offsets = read.from..read.next.min(self.end_of(&read.part));
         if self.args.by_transaction {
             self.positions.insert(read.part.clone(), offsets.end);
@@ -304,8 +310,12 @@ impl<'a> Printer<'a> {
     /// An export must tell which records are not committed, or reading it back would commit them. Unless its marker came with it, only a
     /// `read_committed` Fetch tells that, so the piece is cut to what one such Fetch covers.
     async fn mark_uncommitted(&mut self, piece: &mut Piece, markers: &[BatchHead]) -> Result<(), ClientError> {
-        let headers: Vec<Header> =
-            piece.batches.iter().filter_map(|batch| Header::read(batch)).filter(Header::is_transactional).collect();
+        let headers: Vec<BatchHeader> = piece
+            .batches
+            .iter()
+            .filter_map(|batch| BatchHeader::read(batch))
+            .filter(BatchHeader::is_transactional)
+            .collect();
         if headers.is_empty() {
             return Ok(());
         }
@@ -320,18 +330,18 @@ impl<'a> Printer<'a> {
         }
         // Compaction may have removed an aborted batch meanwhile, so only those that came again count as committed.
         let committed: SortedSet<i64> =
-            stable.batches.iter().filter_map(|batch| Some(Header::read(batch)?.base_offset)).collect();
+            stable.batches.iter().filter_map(|batch| Some(BatchHeader::read(batch)?.base_offset)).collect();
         let aborted: SortedSet<i64> = stable.hidden.iter().map(|head| head.header.base_offset).collect();
         let outcomes = outcomes(&headers, markers);
         for header in headers.iter().filter(|header| !committed.contains(&header.base_offset)) {
             let state = match outcomes.get(&header.base_offset) {
                 Some(Outcome::Commit) => continue,
-                Some(Outcome::Abort) => State::Aborted,
-                None if aborted.contains(&header.base_offset) => State::Aborted,
-                None => State::Unstable,
+                Some(Outcome::Abort) => RecordTxnState::Aborted,
+                None if aborted.contains(&header.base_offset) => RecordTxnState::Aborted,
+                None => RecordTxnState::Unstable,
             };
             let transaction =
-                Transaction { producer_id: header.producer_id, first_offset: None, marker_offset: None, state };
+                RecordTxn { producer_id: header.producer_id, first_offset: None, marker_offset: None, state };
             piece.uncommitted.insert(header.base_offset, transaction);
         }
         Ok(())
@@ -340,9 +350,9 @@ impl<'a> Printer<'a> {
     async fn fetch_again(
         &mut self,
         part: &PartitionName,
-        transaction: Transaction,
+        transaction: RecordTxn,
         mut left: Range<i64>,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), ConsumeStop> {
         while !left.is_empty() {
             let Some(read) = self.fetch(&Offsets::from([(part.clone(), left.start)])).await?.pop() else { continue };
             left.start = read.next;
@@ -351,7 +361,7 @@ impl<'a> Printer<'a> {
         Ok(())
     }
 
-    async fn print_transactions(&mut self, ready: Vec<Ready>) -> Result<(), Stop> {
+    async fn print_transactions(&mut self, ready: Vec<Ready>) -> Result<(), ConsumeStop> {
         for ready in ready {
             match ready {
                 _ if self.remaining == 0 => break,
@@ -365,7 +375,7 @@ impl<'a> Printer<'a> {
 
     /// Heartbeats go on while it writes, or a slow reader would cost the consumer its membership, and it would print the
     /// same records again and again. A transaction is printed whole, even beyond `--max-records`.
-    async fn write(&mut self, piece: Piece) -> Result<(), Stop> {
+    async fn write(&mut self, piece: Piece) -> Result<(), ConsumeStop> {
         let part = piece.part.clone();
         let grouping = piece.grouping;
         let max_records = if matches!(grouping, Grouping::In(_)) { u64::MAX } else { self.remaining };
@@ -388,7 +398,7 @@ impl<'a> Printer<'a> {
             }
             self.positions.insert(part, printed.next);
         }
-        written.and(heartbeat.map_err(Stop::from))
+        written.and(heartbeat.map_err(ConsumeStop::from))
     }
 }
 
@@ -397,11 +407,11 @@ fn is_unknown(failure: &ClientError) -> bool {
 }
 
 /// Returns the outcome of each batch, by its base offset, whose producer has a marker after it.
-fn outcomes(batches: &[Header], markers: &[BatchHead]) -> SortedMap<i64, Outcome> {
-    let place = |header: &Header| (header.producer_id, header.base_offset);
+fn outcomes(batches: &[BatchHeader], markers: &[BatchHead]) -> SortedMap<i64, Outcome> {
+    let place = |header: &BatchHeader| (header.producer_id, header.base_offset);
     let markers: SortedMap<_, _> =
         markers.iter().filter_map(|head| Some((place(&head.header), head.marker?))).collect();
-    let outcome = |batch: &Header| {
+    let outcome = |batch: &BatchHeader| {
         let (_, outcome) = markers.range(place(batch)..=(batch.producer_id, i64::MAX)).next()?;
         Some((batch.base_offset, *outcome))
     };

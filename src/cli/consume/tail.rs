@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use oncelog_client::codes::KAFKA_STORAGE_ERROR;
-use oncelog_client::{ClientError, Cluster, Isolation, PartitionName, PartitionRead};
+use oncelog_client::{ClientError, ClusterClient, Isolation, PartitionName, PartitionRead};
 
 use super::Offsets;
 use super::printer::FETCH_WAIT;
@@ -21,7 +21,7 @@ struct Place {
 }
 
 pub(super) struct Tail<'a> {
-    pub(super) cluster: &'a mut Cluster,
+    pub(super) cluster: &'a mut ClusterClient,
     pub(super) records: usize,
     pub(super) isolation: Isolation,
     pub(super) timeout: Duration,

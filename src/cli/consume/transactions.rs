@@ -5,10 +5,10 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use oncelog_client::{PartitionName, PartitionRead};
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::{Outcome, SortedMap};
-use oncelog_payload::json_line::{State, Transaction};
+use oncelog_payload::json_line::{RecordTxn, RecordTxnState};
 
 use super::output::{Grouping, Piece};
 
@@ -19,7 +19,7 @@ pub(super) const MAX_KEPT_BYTES: usize = 64 << 20;
 pub(super) enum Ready {
     Kept(Piece),
     /// Its records are those of its producer at these offsets.
-    Dropped(PartitionName, Transaction, Range<i64>),
+    Dropped(PartitionName, RecordTxn, Range<i64>),
 }
 
 struct Open {
@@ -42,7 +42,7 @@ impl Transactions {
     /// Takes a `read_uncommitted` fetch as far as `end`, and returns what it completes, in the order of the markers.
     pub(super) fn add(&mut self, read: PartitionRead, end: i64) -> Vec<Ready> {
         let PartitionRead { part, from, batches, hidden, .. } = read;
-        let with_head = |batch: Bytes| Some((BatchHead { header: Header::read(&batch)?, marker: None }, batch));
+        let with_head = |batch: Bytes| Some((BatchHead { header: BatchHeader::read(&batch)?, marker: None }, batch));
         let markers = hidden.into_iter().map(|head| (head, Bytes::new()));
         let mut all: Vec<_> = batches.into_iter().filter_map(with_head).chain(markers).collect();
         all.retain(|(head, _)| head.header.base_offset < end && head.header.next_offset() > from);
@@ -99,12 +99,12 @@ impl Transactions {
         let (part, producer_id) = key;
         self.room_bytes += batches.iter().flatten().map(Bytes::len).sum::<usize>();
         let state = match marker {
-            Some((_, Outcome::Commit)) => State::Committed,
-            Some((_, Outcome::Abort)) => State::Aborted,
-            None => State::Open,
+            Some((_, Outcome::Commit)) => RecordTxnState::Committed,
+            Some((_, Outcome::Abort)) => RecordTxnState::Aborted,
+            None => RecordTxnState::Open,
         };
         let marker_offset = marker.map(|(offset, _)| offset);
-        let transaction = Transaction { producer_id, first_offset: Some(offsets.start), marker_offset, state };
+        let transaction = RecordTxn { producer_id, first_offset: Some(offsets.start), marker_offset, state };
         Some(match batches {
             Some(batches) => Ready::Kept(Piece::new(part, batches, offsets, Grouping::In(transaction))),
             None => Ready::Dropped(part, transaction, offsets),
@@ -117,7 +117,7 @@ impl Ready {
     pub(super) fn is_committed(&self) -> bool {
         match self {
             Self::Kept(Piece { grouping: Grouping::In(transaction), .. }) | Self::Dropped(_, transaction, _) => {
-                transaction.state == State::Committed
+                transaction.state == RecordTxnState::Committed
             }
             Self::Kept(_) => true,
         }
@@ -126,8 +126,9 @@ impl Ready {
 
 impl Piece {
     /// Takes one transaction's records below `end` from a `read_uncommitted` fetch.
-    pub(crate) fn of_transaction(mut read: PartitionRead, transaction: Transaction, end: i64) -> Self {
-        read.batches.retain(|batch| Header::read(batch).is_some_and(|it| it.producer_id == transaction.producer_id));
+    pub(crate) fn of_transaction(mut read: PartitionRead, transaction: RecordTxn, end: i64) -> Self {
+        read.batches
+            .retain(|batch| BatchHeader::read(batch).is_some_and(|it| it.producer_id == transaction.producer_id));
         Self::new(read.part, read.batches, read.from..read.next.min(end), Grouping::In(transaction))
     }
 }

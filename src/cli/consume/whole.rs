@@ -8,12 +8,12 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
-use oncelog_client::history::{HistoryError, HistoryReader, Reached, SpanReader, Wanted};
-use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
+use oncelog_client::history::{HistoryError, HistoryReader, ReadProgress, SpanReader, WantedOffsets};
+use oncelog_client::{ClusterClient, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::SortedMap;
-use oncelog_engine::history::{self, Ended, Entry, Gap, Record, Span};
+use oncelog_engine::history::{self, GapReason, HistoryEntry, HistoryRecord, OffsetSpan, RecordedOutcome};
 
-use super::output::{Line, MAX_LINE_BYTES, Output, Stop};
+use super::output::{ConsumeStop, Line, MAX_LINE_BYTES, Output};
 use super::printer::{FETCH_WAIT, is_output_closed};
 use super::{Consume, Start};
 use crate::broker::explain;
@@ -30,7 +30,7 @@ type Topics = SortedMap<String, String>;
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct WholeReader<'a> {
     args: &'a Consume,
-    cluster: Cluster,
+    cluster: ClusterClient,
     topics: Topics,
     spans: SpanReader,
     /// How many more lines may be printed.
@@ -39,10 +39,10 @@ pub(super) struct WholeReader<'a> {
     may_skip: bool,
     has_skipped: bool,
     /// The transaction whose records an open one holds back.
-    held: Option<(i64, Box<Entry>)>,
+    held: Option<(i64, Box<HistoryEntry>)>,
 }
 
-impl From<HistoryError> for Stop {
+impl From<HistoryError> for ConsumeStop {
     fn from(failure: HistoryError) -> Self {
         Self::Incomplete(failure.to_string())
     }
@@ -70,12 +70,12 @@ impl<'a> WholeReader<'a> {
 
     pub(super) async fn run(mut self, output: Output) -> Result<(), String> {
         match self.print_all(output).await {
-            Err(Stop::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+            Err(ConsumeStop::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             printed => printed.map_err(|stop| stop.to_string()),
         }
     }
 
-    async fn print_all(&mut self, mut output: Output) -> Result<(), Stop> {
+    async fn print_all(&mut self, mut output: Output) -> Result<(), ConsumeStop> {
         let mut history = self.await_history().await?;
         self.start(&mut history).await?;
         loop {
@@ -93,7 +93,11 @@ impl<'a> WholeReader<'a> {
     }
 
     /// Adds the lines that need no waiting, and says whether more may follow.
-    async fn gather(&mut self, history: &mut HistoryReader, lines: &mut Vec<Line>) -> Result<ControlFlow<()>, Stop> {
+    async fn gather(
+        &mut self,
+        history: &mut HistoryReader,
+        lines: &mut Vec<Line>,
+    ) -> Result<ControlFlow<()>, ConsumeStop> {
         let end = if self.args.follow { i64::MAX } else { history.numbers().end };
         let mut bytes = 0;
         while self.remaining > 0 {
@@ -102,14 +106,14 @@ impl<'a> WholeReader<'a> {
             }
             let was_held = self.held.is_some();
             let next = match self.held.take() {
-                Some((number, entry)) => Some((number, Record::Entry(entry))),
+                Some((number, entry)) => Some((number, HistoryRecord::Entry(entry))),
                 None => history.poll(&mut self.cluster, end).await?,
             };
             let (number, entry) = match next {
-                Some((number, Record::Entry(entry))) if is_selected(&self.topics, &entry) => (number, entry),
-                Some((_, Record::Entry(_) | Record::Moved(_) | Record::Fenced(_))) => continue,
-                Some((number, Record::Gap(gap))) => {
-                    return Err(Stop::Incomplete(format!(
+                Some((number, HistoryRecord::Entry(entry))) if is_selected(&self.topics, &entry) => (number, entry),
+                Some((_, HistoryRecord::Entry(_) | HistoryRecord::Moved(_) | HistoryRecord::Fenced(_))) => continue,
+                Some((number, HistoryRecord::Gap(gap))) => {
+                    return Err(ConsumeStop::Incomplete(format!(
                         "the history has a gap at number {number}, because {}; --from {} continues after it",
                         gap.explanation(),
                         history.position()
@@ -132,7 +136,7 @@ impl<'a> WholeReader<'a> {
                     self.may_skip = false;
                     self.remaining -= 1;
                 }
-                Err((Reached::Open, part)) => {
+                Err((ReadProgress::Open, part)) => {
                     if !was_held {
                         warn(&format!(
                             "waiting for an open transaction, because the topic {} has isolation.level=read_committed",
@@ -172,7 +176,7 @@ impl<'a> WholeReader<'a> {
         }
     }
 
-    async fn start(&mut self, history: &mut HistoryReader) -> Result<(), Stop> {
+    async fn start(&mut self, history: &mut HistoryReader) -> Result<(), ConsumeStop> {
         let all = history.numbers();
         match self.args.start() {
             Start::Lookup(OffsetSpec::Start) => {
@@ -183,15 +187,17 @@ impl<'a> WholeReader<'a> {
             Start::Lookup(OffsetSpec::Since(unix_ms)) => {
                 let number = history.number_at(&mut self.cluster, unix_ms).await?;
                 if number == all.start && number > 0 {
-                    return Err(Stop::Incomplete(format!(
+                    return Err(ConsumeStop::Incomplete(format!(
                         "the history may not go back to that time; --from {number} starts at its oldest entry"
                     )));
                 }
                 // The gap for dropped records has the time of the first of them.
                 if number > all.start {
                     history.seek(number - 1);
-                    if let Some((_, Record::Gap(gap @ Gap::NoSpace))) = history.next(&mut self.cluster, number).await? {
-                        return Err(Stop::Incomplete(format!(
+                    if let Some((_, HistoryRecord::Gap(gap @ GapReason::NoSpace))) =
+                        history.next(&mut self.cluster, number).await?
+                    {
+                        return Err(ConsumeStop::Incomplete(format!(
                             "that time may lie in a gap, because {}; --from {number} continues after it",
                             gap.explanation()
                         )));
@@ -201,13 +207,13 @@ impl<'a> WholeReader<'a> {
             }
             Start::Offset(number) if (all.start..=all.end).contains(&number) => history.resume(number),
             Start::Offset(number) => {
-                return Err(Stop::Incomplete(format!(
+                return Err(ConsumeStop::Incomplete(format!(
                     "the history has no number {number}: it starts at {} and ends at {}",
                     all.start, all.end
                 )));
             }
             Start::BeforeEnd(_) | Start::Tail(_) => {
-                return Err(Stop::Incomplete(
+                return Err(ConsumeStop::Incomplete(
                     "with --whole-transactions, --from takes a number, a time, beginning or end".to_owned(),
                 ));
             }
@@ -216,7 +222,7 @@ impl<'a> WholeReader<'a> {
     }
 
     /// Returns the number after the last gap, and after the last transaction whose records are deleted.
-    async fn oldest_whole(&mut self, history: &mut HistoryReader) -> Result<i64, Stop> {
+    async fn oldest_whole(&mut self, history: &mut HistoryReader) -> Result<i64, ConsumeStop> {
         let mut parts = Vec::new();
         for name in self.topics.keys() {
             parts.extend(self.cluster.topic(name).await?.parts());
@@ -228,10 +234,10 @@ impl<'a> WholeReader<'a> {
         let end = history.numbers().end;
         while let Some((_, record)) = history.next(&mut self.cluster, end).await? {
             let is_whole = match &record {
-                Record::Gap(_) => false,
-                Record::Moved(_) | Record::Fenced(_) => true,
-                Record::Entry(entry) if entry.outcome == Ended::Aborted => true,
-                Record::Entry(entry) => written(&self.topics, entry).all(|(topic, span)| {
+                HistoryRecord::Gap(_) => false,
+                HistoryRecord::Moved(_) | HistoryRecord::Fenced(_) => true,
+                HistoryRecord::Entry(entry) if entry.outcome == RecordedOutcome::Aborted => true,
+                HistoryRecord::Entry(entry) => written(&self.topics, entry).all(|(topic, span)| {
                     self.topics.get(topic).is_some_and(|id| entry.means(topic, id))
                         && span.first >= starts.get(&(topic, span.partition)).copied()
                 }),
@@ -253,22 +259,25 @@ impl<'a> WholeReader<'a> {
     async fn fetch_line(
         &mut self,
         number: i64,
-        entry: &Entry,
+        entry: &HistoryEntry,
         history: &HistoryReader,
-    ) -> Result<Result<Line, (Reached, PartitionName)>, Stop> {
+    ) -> Result<Result<Line, (ReadProgress, PartitionName)>, ConsumeStop> {
         if entry.cut {
             return Err(unprintable(number, "has too many partitions for the history"));
         }
         let topics = &self.topics;
         if let Some((topic, span)) = written(topics, entry).find(|(_, span)| span.first.and(span.end).is_none()) {
-            return Ok(Err((Reached::Gone, PartitionName::new(topic, span.partition))));
+            return Ok(Err((ReadProgress::Gone, PartitionName::new(topic, span.partition))));
         }
-        let is_wanted = |wanted: &Wanted<'_>| topics.contains_key(wanted.topic);
-        let own: Vec<Wanted<'_>> = Wanted::written(entry).filter(is_wanted).collect();
+        let is_wanted = |wanted: &WantedOffsets<'_>| topics.contains_key(wanted.topic);
+        let own: Vec<WantedOffsets<'_>> = WantedOffsets::written(entry).filter(is_wanted).collect();
         let mut batches = Vec::new();
         let mut bytes = 0;
         for (index, wanted) in own.iter().enumerate() {
-            let later = history.ahead().filter(|entry| entry.outcome == Ended::Committed).flat_map(Wanted::written);
+            let later = history
+                .ahead()
+                .filter(|entry| entry.outcome == RecordedOutcome::Committed)
+                .flat_map(WantedOffsets::written);
             let upcoming = own.iter().skip(index + 1).cloned().chain(later.filter(is_wanted));
             let part = PartitionName::new(wanted.topic, wanted.partition);
             let mut take = |batch: &Bytes| {
@@ -278,9 +287,10 @@ impl<'a> WholeReader<'a> {
                 if bytes > MAX_LINE_BYTES { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             };
             match self.spans.read(&mut self.cluster, wanted, upcoming, &mut take).await? {
-                Reached::End => {}
-                Reached::Stopped => return Err(too_large_for_a_line(number)),
-                reached @ (Reached::Gone | Reached::Compacted | Reached::Hidden | Reached::Open) => {
+                ReadProgress::End => {}
+                ReadProgress::Stopped => return Err(too_large_for_a_line(number)),
+                reached
+                @ (ReadProgress::Gone | ReadProgress::Compacted | ReadProgress::Hidden | ReadProgress::Open) => {
                     return Ok(Err((reached, part)));
                 }
             }
@@ -290,20 +300,20 @@ impl<'a> WholeReader<'a> {
 }
 
 /// An entry that is cut may have written to any topic.
-fn is_selected(topics: &Topics, entry: &Entry) -> bool {
-    entry.outcome == Ended::Committed && (entry.cut || written(topics, entry).next().is_some())
+fn is_selected(topics: &Topics, entry: &HistoryEntry) -> bool {
+    entry.outcome == RecordedOutcome::Committed && (entry.cut || written(topics, entry).next().is_some())
 }
 
 /// Iterates over what the entry has written to the selected topics.
-fn written<'e>(topics: &'e Topics, entry: &'e Entry) -> impl Iterator<Item = (&'e str, &'e Span)> {
+fn written<'e>(topics: &'e Topics, entry: &'e HistoryEntry) -> impl Iterator<Item = (&'e str, &'e OffsetSpan)> {
     let selected = entry.wrote.iter().filter(|(topic, _)| topics.contains_key(*topic));
     selected.flat_map(|(topic, spans)| spans.iter().map(|span| (topic.as_str(), span)))
 }
 
-fn too_large_for_a_line(number: i64) -> Stop {
+fn too_large_for_a_line(number: i64) -> ConsumeStop {
     unprintable(number, &format!("is too large for one line of {} MiB", MAX_LINE_BYTES >> 20))
 }
 
-fn unprintable(number: i64, why: &str) -> Stop {
-    Stop::Incomplete(format!("transaction {number} {why}; --from {} continues after it", number + 1))
+fn unprintable(number: i64, why: &str) -> ConsumeStop {
+    ConsumeStop::Incomplete(format!("transaction {number} {why}; --from {} continues after it", number + 1))
 }

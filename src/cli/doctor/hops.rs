@@ -7,8 +7,8 @@ use std::time::Duration;
 use kafka_protocol::messages::MetadataRequest;
 use tokio::time::Instant;
 
-use oncelog_client::connection::Connection;
-use oncelog_client::{Bootstrap, ClientError, Security, dial};
+use oncelog_client::connection::BrokerConnection;
+use oncelog_client::{BootstrapOptions, ClientError, ClientSecurity, dial};
 use oncelog_config::HostPort;
 use oncelog_engine::SortedMap;
 
@@ -46,7 +46,7 @@ struct Advertiser {
 }
 
 /// Checks each bootstrap address, and then each advertised address.
-pub(super) async fn check(bootstrap: &Bootstrap, report: &mut Report<'_>) {
+pub(super) async fn check(bootstrap: &BootstrapOptions, report: &mut Report<'_>) {
     let mut advertised: SortedMap<(i32, HostPort), Advertiser> = SortedMap::new();
     for at in &bootstrap.addresses {
         report.heading(format!("bootstrap {at}"));
@@ -109,7 +109,7 @@ fn compare(node: i32, at: &HostPort, metadata: &ClusterMetadata, advertised: &Ad
 /// Checks every IP address of a name. One working address is enough.
 async fn check_address(
     at: &HostPort,
-    security: &Security,
+    security: &ClientSecurity,
     report: &mut Report<'_>,
 ) -> Result<ClusterMetadata, HopError> {
     let addresses = dial::resolve(at, STEP_TIMEOUT).await.map_err(|_| HopError::Name)?;
@@ -143,7 +143,7 @@ async fn check_address(
 async fn fetch_metadata(
     host: &str,
     address: SocketAddr,
-    security: &Security,
+    security: &ClientSecurity,
     report: &mut Report<'_>,
 ) -> Result<ClusterMetadata, HopError> {
     let stream = dial::connect(address, STEP_TIMEOUT).await.map_err(|error| HopError::Socket(unconnected(&error)))?;
@@ -151,7 +151,7 @@ async fn fetch_metadata(
     if security.tls.is_some() {
         report.ok(format!("TLS: the certificate is trusted and valid for {host}"));
     }
-    let mut connection = Connection::open(stream, "oncelog-doctor", STEP_TIMEOUT).await.map_err(failed)?;
+    let mut connection = BrokerConnection::open(stream, "oncelog-doctor", STEP_TIMEOUT).await.map_err(failed)?;
     if let Some(login) = &security.login {
         connection.log_in(login.clone()).await.map_err(failed)?;
         report.ok(format!("SASL: authenticated with {}", login.mechanism.as_str()));

@@ -13,7 +13,7 @@ use crate::servers::Servers;
 use clap::Args;
 use tokio::time::{Instant, timeout_at};
 
-use oncelog_client::Bootstrap;
+use oncelog_client::BootstrapOptions;
 use oncelog_config::{Cluster, ConfigError};
 
 use crate::broker::run_to_end;
@@ -72,7 +72,7 @@ pub(crate) fn run(
     report.finish()
 }
 
-async fn check(flags: &Doctor, bootstrap: Bootstrap, report: &mut Report<'_>) {
+async fn check(flags: &Doctor, bootstrap: BootstrapOptions, report: &mut Report<'_>) {
     let deadline = Instant::now() + flags.timeout;
     if timeout_at(deadline, hops::check(&bootstrap, report)).await.is_err() {
         report.timed_out(flags.timeout);

@@ -5,7 +5,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use oncelog_client::codes::{GROUP_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION};
-use oncelog_client::{Bootstrap, ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Producer};
+use oncelog_client::{
+    BootstrapOptions, ClientError, ClusterClient, Isolation, KafkaProducer, OffsetSpec, PartitionName,
+};
 use oncelog_engine::SortedMap;
 
 use super::report::Report;
@@ -15,7 +17,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const TIMEOUT_MS: i32 = 30_000;
 
 pub(super) struct Trial {
-    bootstrap: Bootstrap,
+    bootstrap: BootstrapOptions,
     /// A random name that serves as topic, group and transactional id.
     name: String,
     parts: [PartitionName; 2],
@@ -24,7 +26,7 @@ pub(super) struct Trial {
 type Values = Vec<String>;
 
 impl Trial {
-    pub(super) fn new(bootstrap: Bootstrap) -> Self {
+    pub(super) fn new(bootstrap: BootstrapOptions) -> Self {
         let name = format!("oncelog-doctor-{:08x}", uuid::Uuid::new_v4().as_fields().0);
         let parts = [PartitionName::new(&name, 0), PartitionName::new(&name, 1)];
         Self { bootstrap, name, parts }
@@ -44,16 +46,17 @@ impl Trial {
         }
     }
 
-    async fn connect(&self) -> Result<Cluster, ClientError> {
-        Cluster::connect(&self.bootstrap, "oncelog-doctor", REQUEST_TIMEOUT).await
+    async fn connect(&self) -> Result<ClusterClient, ClientError> {
+        ClusterClient::connect(&self.bootstrap, "oncelog-doctor", REQUEST_TIMEOUT).await
     }
 
-    async fn steps(&self, producer: &mut Option<Producer>, report: &mut Report<'_>) -> Result<(), ClientError> {
+    async fn steps(&self, producer: &mut Option<KafkaProducer>, report: &mut Report<'_>) -> Result<(), ClientError> {
         let mut watch = Stopwatch(Instant::now());
         let mut cluster = self.connect().await?;
         cluster.ensure_topic(&self.name, 2, &[]).await?;
         report.ok(format!("topic {} with two partitions {}", self.name, watch.lap()));
-        let producer = producer.insert(Producer::transactional(self.connect().await?, &self.name, TIMEOUT_MS).await?);
+        let producer =
+            producer.insert(KafkaProducer::transactional(self.connect().await?, &self.name, TIMEOUT_MS).await?);
         report.ok(format!("producer of the same transactional.id {}", watch.lap()));
 
         // No marker follows either offset, so groups.offsets_skip_markers does not change them.
@@ -92,7 +95,7 @@ impl Trial {
         Ok(())
     }
 
-    async fn write(&self, producer: &mut Producer, value: &str, offset: i64) -> Result<(), ClientError> {
+    async fn write(&self, producer: &mut KafkaProducer, value: &str, offset: i64) -> Result<(), ClientError> {
         for part in &self.parts {
             producer.send(part, vec![value.to_owned()]).await?;
         }
@@ -103,7 +106,7 @@ impl Trial {
     /// Checks that both partitions contain exactly the expected values.
     async fn expect(
         &self,
-        cluster: &mut Cluster,
+        cluster: &mut ClusterClient,
         isolation: Isolation,
         expected: &[&str],
         report: &mut Report<'_>,
@@ -139,7 +142,11 @@ impl Trial {
     }
 }
 
-async fn read_all(cluster: &mut Cluster, part: &PartitionName, isolation: Isolation) -> Result<Values, ClientError> {
+async fn read_all(
+    cluster: &mut ClusterClient,
+    part: &PartitionName,
+    isolation: Isolation,
+) -> Result<Values, ClientError> {
     let end = cluster.offset(part, isolation, OffsetSpec::End).await?;
     let start = cluster.offset(part, isolation, OffsetSpec::Start).await?;
     let mut from = SortedMap::from([(part.clone(), start)]);

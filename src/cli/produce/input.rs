@@ -9,12 +9,12 @@ use clap::builder::{NonEmptyStringValueParser, TypedValueParser};
 use memchr::memmem;
 use parking_lot::{Condvar, Mutex};
 
-use oncelog_client::Record;
-use oncelog_payload::json_line::State;
-use oncelog_payload::json_record::Parsed;
+use oncelog_client::RecordToWrite;
+use oncelog_payload::json_line::RecordTxnState;
+use oncelog_payload::json_record::ParsedRecord;
 
 use super::schemas::Schemas;
-use super::source::{Item, Kind, Source};
+use super::source::{InputKind, InputSource, Item};
 use crate::table::warn;
 use crate::values;
 
@@ -93,7 +93,7 @@ impl Expiry {
 
 /// A record, and its partition if the input decides that.
 pub(super) struct Addressed {
-    pub(super) record: Record,
+    pub(super) record: RecordToWrite,
     pub(super) partition: Option<i32>,
 }
 
@@ -148,7 +148,7 @@ struct Reader {
     waiting: Arc<Waiting>,
     chunk: Input,
     /// The states of the records that were not taken.
-    left_out: Vec<State>,
+    left_out: Vec<RecordTxnState>,
 }
 
 impl Reader {
@@ -159,13 +159,13 @@ impl Reader {
 
     fn read_all(&mut self) -> Result<(), String> {
         let kind = if self.format.raw {
-            Kind::Raw
+            InputKind::Raw
         } else if self.format.json {
-            Kind::Json
+            InputKind::Json
         } else {
-            Kind::Text
+            InputKind::Text
         };
-        let mut source = Source::new(io::stdin(), kind);
+        let mut source = InputSource::new(io::stdin(), kind);
         loop {
             let taken = source.next().and_then(|item| item.map(|item| self.take(item)).transpose());
             let Some(()) = taken.map_err(|why| format!("line {}: {why}", source.line))? else { return Ok(()) };
@@ -177,24 +177,24 @@ impl Reader {
 
     /// Adds the item to the chunk.
     fn take(&mut self, item: Item) -> Result<(), String> {
-        let Parsed { mut record, partition, topic, state, decoded } = match item {
+        let ParsedRecord { mut record, partition, topic, state, decoded } = match item {
             // Editors leave an empty line at the end of a file, and it has neither a key nor a value.
             Item::Line(line) if line.is_empty() && self.format.key_separator.is_some() => return Ok(()),
-            Item::Line(line) => Parsed {
+            Item::Line(line) => ParsedRecord {
                 record: self.split(line)?,
                 partition: None,
                 topic: None,
-                state: State::Committed,
+                state: RecordTxnState::Committed,
                 decoded: [None, None],
             },
             Item::Object(fields) => fields.parse()?,
         };
         // Written again, it would be a committed record.
-        if state != State::Committed {
+        if state != RecordTxnState::Committed {
             if !self.left_out.contains(&state) {
                 self.left_out.push(state);
                 let doubt = "; some may have been committed, which `oncelog consume --json --by-transaction` shows";
-                let doubt = if state == State::Unstable { doubt } else { "" };
+                let doubt = if state == RecordTxnState::Unstable { doubt } else { "" };
                 warn(&format!("the records that the input marks as {} are left out{doubt}", state.name()));
             }
             return Ok(());
@@ -212,7 +212,7 @@ impl Reader {
         Ok(())
     }
 
-    fn split(&self, mut line: Vec<u8>) -> Result<Record, String> {
+    fn split(&self, mut line: Vec<u8>) -> Result<RecordToWrite, String> {
         let mut key = self.format.key.clone().map(String::into_bytes);
         if let Some(separator) = &self.format.key_separator {
             let at = memmem::find(&line, separator.as_bytes());
@@ -220,7 +220,7 @@ impl Reader {
             key = line.get(..at).map(<[u8]>::to_vec);
             line.drain(..at + separator.len());
         }
-        Ok(Record { key, value: Some(line), ..Record::default() })
+        Ok(RecordToWrite { key, value: Some(line), ..RecordToWrite::default() })
     }
 
     fn kept(&self, partition: Option<i32>) -> Result<i32, String> {
@@ -235,7 +235,7 @@ impl Reader {
     }
 }
 
-pub(super) fn memory_bytes(record: &Record) -> usize {
+pub(super) fn memory_bytes(record: &RecordToWrite) -> usize {
     let length = |field: &Option<Vec<u8>>| field.as_ref().map_or(0, Vec::len);
     let headers = record.headers.iter().map(|header @ (name, value)| size_of_val(header) + name.len() + length(value));
     size_of::<Addressed>() + length(&record.key) + length(&record.value) + headers.sum::<usize>()

@@ -4,7 +4,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead};
+use oncelog_client::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName, PartitionRead};
 use oncelog_engine::{SortedMap, SortedSet};
 
 use crate::broker::Offsets;
@@ -31,7 +31,7 @@ impl KeyIndex {
     /// Reads the records that were written since the last call, including those of open transactions.
     pub(super) async fn catch_up(
         &mut self,
-        cluster: &mut Cluster,
+        cluster: &mut ClusterClient,
         parts: &[PartitionName],
         timeout: Duration,
     ) -> Result<(), ClientError> {

@@ -3,10 +3,10 @@
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
-use oncelog_client::Record;
+use oncelog_client::RecordToWrite;
 use oncelog_engine::SortedMap;
-use oncelog_payload::json_record::Decoded;
-use oncelog_payload::{Encoder, Part, Registry, unframe};
+use oncelog_payload::json_record::DecodedValue;
+use oncelog_payload::{RecordPart, RegistryClient, SchemaEncoder, unframe};
 
 use crate::broker::block_on;
 use crate::consume::output::{Registered, SCHEMA_CACHE_BYTES};
@@ -31,12 +31,12 @@ pub(super) struct SchemaArgs {
 pub(super) struct Schemas {
     registry: Registered,
     /// Those of the key and of the value.
-    of_subjects: [Option<Encoder>; 2],
+    of_subjects: [Option<SchemaEncoder>; 2],
     /// The topic that is written.
     target: String,
     /// The topic from which the current record was read, and the schemas of that topic.
     source: String,
-    of_ids: SortedMap<(i32, Part), Encoder>,
+    of_ids: SortedMap<(i32, RecordPart), SchemaEncoder>,
     /// What standard error has been told.
     told: Vec<&'static str>,
 }
@@ -64,16 +64,16 @@ impl Schemas {
     /// `source` is the topic from which the record was read, if the input names it.
     pub(super) fn encode(
         &mut self,
-        record: &mut Record,
+        record: &mut RecordToWrite,
         source: Option<&str>,
-        decoded: [Option<Decoded>; 2],
+        decoded: [Option<DecodedValue>; 2],
     ) -> Result<(), String> {
         let source = source.unwrap_or(&self.target);
         if self.source != source {
             self.source = source.to_owned();
             self.of_ids.clear();
         }
-        let fields = [(Part::Key, &mut record.key), (Part::Value, &mut record.value)];
+        let fields = [(RecordPart::Key, &mut record.key), (RecordPart::Value, &mut record.value)];
         for ((part, bytes), decoded) in fields.into_iter().zip(decoded) {
             let wrong = |why| format!("the {} cannot be encoded: {why}", part.name());
             if bytes.is_some() && self.of_subject(part).is_some() {
@@ -84,16 +84,16 @@ impl Schemas {
         Ok(())
     }
 
-    fn of_subject(&self, part: Part) -> Option<&Encoder> {
+    fn of_subject(&self, part: RecordPart) -> Option<&SchemaEncoder> {
         let [key, value] = &self.of_subjects;
-        if part == Part::Key { key.as_ref() } else { value.as_ref() }
+        if part == RecordPart::Key { key.as_ref() } else { value.as_ref() }
     }
 
     fn encode_field(
         &mut self,
-        part: Part,
+        part: RecordPart,
         bytes: &mut Option<Vec<u8>>,
-        decoded: Option<&Decoded>,
+        decoded: Option<&DecodedValue>,
     ) -> Result<(), String> {
         let has_subject = self.of_subject(part).is_some();
         let mut json = None;
@@ -128,7 +128,7 @@ impl Schemas {
         Ok(())
     }
 
-    fn encoder(&mut self, id: i32, part: Part) -> Result<&Encoder, String> {
+    fn encoder(&mut self, id: i32, part: RecordPart) -> Result<&SchemaEncoder, String> {
         if !self.of_ids.contains_key(&(id, part)) {
             let encoder = ask(&self.registry, async |registry| registry.encoder_of_id(id, &self.source, part).await);
             if self.of_ids.len() >= KEPT_SCHEMAS {
@@ -150,10 +150,12 @@ impl Schemas {
 /// Runs a lookup on a runtime of its own, because the thread that reads the input has none.
 fn ask(
     registry: &Registered,
-    look_up: impl AsyncFnOnce(&Registry) -> Result<Encoder, String>,
-) -> Result<Encoder, String> {
+    look_up: impl AsyncFnOnce(&RegistryClient) -> Result<SchemaEncoder, String>,
+) -> Result<SchemaEncoder, String> {
     match registry {
-        Registered::At(settings) => block_on(async { look_up(&Registry::new(settings, SCHEMA_CACHE_BYTES)?).await })?,
+        Registered::At(settings) => {
+            block_on(async { look_up(&RegistryClient::new(settings, SCHEMA_CACHE_BYTES)?).await })?
+        }
         Registered::Unknown(error) => Err(error.to_string()),
         Registered::Absent | Registered::Unwanted => {
             Err("no schema registry is set: pass --schema-registry URL".to_owned())

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use oncelog_config::DecodedText;
-use oncelog_payload::json_record::Fields;
+use oncelog_payload::json_record::JsonFields;
 
 use crate::table::warn;
 
@@ -18,7 +18,7 @@ const RAW: &str = "--raw keeps every byte";
 
 /// What the flags say about the input.
 #[derive(Clone, Copy)]
-pub(super) enum Kind {
+pub(super) enum InputKind {
     Raw,
     Text,
     Json,
@@ -26,12 +26,12 @@ pub(super) enum Kind {
 
 pub(super) enum Item {
     Line(Vec<u8>),
-    Object(Box<Fields>),
+    Object(Box<JsonFields>),
 }
 
 #[derive(Clone, Copy)]
 enum State {
-    Start(Kind),
+    Start(InputKind),
     /// A carriage return is data.
     RawLines,
     /// The same, but the first one is worth a note.
@@ -44,7 +44,7 @@ enum State {
     AfterElement,
 }
 
-pub(super) struct Source {
+pub(super) struct InputSource {
     reader: BufReader<Box<dyn Read>>,
     state: State,
     /// The number of line feeds that have been read.
@@ -53,11 +53,13 @@ pub(super) struct Source {
     pub(super) line: usize,
 }
 
-impl Source {
-    pub(super) fn new(input: impl Read + 'static, kind: Kind) -> Self {
+impl InputSource {
+    pub(super) fn new(input: impl Read + 'static, kind: InputKind) -> Self {
         let input: Box<dyn Read> = match kind {
-            Kind::Raw => Box::new(input),
-            Kind::Text | Kind::Json => Box::new(DecodedText::new(BufReader::with_capacity(BUFFER_BYTES, input))),
+            InputKind::Raw => Box::new(input),
+            InputKind::Text | InputKind::Json => {
+                Box::new(DecodedText::new(BufReader::with_capacity(BUFFER_BYTES, input)))
+            }
         };
         Self {
             reader: BufReader::with_capacity(BUFFER_BYTES, input),
@@ -77,9 +79,9 @@ impl Source {
     pub(super) fn next(&mut self) -> Result<Option<Item>, String> {
         loop {
             self.state = match self.state {
-                State::Start(Kind::Raw) => State::RawLines,
-                State::Start(Kind::Text) => self.start_text()?,
-                State::Start(Kind::Json) => self.start_json()?,
+                State::Start(InputKind::Raw) => State::RawLines,
+                State::Start(InputKind::Text) => self.start_text()?,
+                State::Start(InputKind::Json) => self.start_json()?,
                 State::RawLines | State::UnixLines | State::WindowsLines => return self.next_line(),
                 State::JsonLines => return self.next_json_line(),
                 State::BetweenObjects => match self.peek()? {

@@ -2,11 +2,11 @@
 
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_monitoring::fault_view;
-use oncelog_server::Running;
+use oncelog_server::RunningBroker;
 
 use crate::table::{time, warn};
 
-pub(super) async fn report(running: &Running) {
+pub(super) async fn report(running: &RunningBroker) {
     let broker = &running.broker;
     let mishaps = broker.faults().map(|faults| faults.mishaps().clone()).unwrap_or_default();
     for (id, timeout) in mishaps.timeouts {

@@ -15,9 +15,9 @@ use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SI
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;
 
-use oncelog_config::{Config, Flags, UNDER_RUN};
+use oncelog_config::{Config, ConfigFlags, UNDER_RUN};
 use oncelog_monitoring::probe_report;
-use oncelog_server::Running;
+use oncelog_server::RunningBroker;
 
 use super::warn;
 use cleanup::Cleanup;
@@ -75,7 +75,7 @@ struct Addresses {
 }
 
 impl Addresses {
-    fn of(config: &Config, running: &Running) -> Option<Self> {
+    fn of(config: &Config, running: &RunningBroker) -> Option<Self> {
         let (name, bound) = running.listening.first()?;
         Some(Self {
             bootstrap: config.listener(name)?.advertised.at(bound.port()).to_string(),
@@ -97,7 +97,7 @@ fn variable_name(name: &str) -> Result<String, &'static str> {
 }
 
 impl Run {
-    pub(crate) fn with_port(&self, mut flags: Flags) -> Flags {
+    pub(crate) fn with_port(&self, mut flags: ConfigFlags) -> ConfigFlags {
         if let Some(port) = self.port {
             flags.set.push((
                 "listeners.external.bind".to_owned(),
@@ -117,7 +117,12 @@ impl Run {
     }
 
     /// Hands the broker to the test suite, and returns when the suite needs it no more.
-    pub(crate) fn lend(&self, config: &Config, running: &Running, cleanup: &mut Cleanup) -> io::Result<ExitStatus> {
+    pub(crate) fn lend(
+        &self,
+        config: &Config,
+        running: &RunningBroker,
+        cleanup: &mut Cleanup,
+    ) -> io::Result<ExitStatus> {
         let addresses = Addresses::of(config, running).ok_or_else(|| io::Error::other("the broker has no listener"))?;
         if self.chaos {
             let faults = running.broker.faults().ok_or_else(|| io::Error::other("--chaos needs faults.enabled"))?;
@@ -144,7 +149,7 @@ impl Run {
     }
 
     /// Says on standard error what the broker has seen, and returns the status of the whole run.
-    pub(crate) async fn conclude(&self, running: &Running, status: ExitStatus) -> ExitStatus {
+    pub(crate) async fn conclude(&self, running: &RunningBroker, status: ExitStatus) -> ExitStatus {
         mishaps::report(running).await;
         let mut has_failed = false;
         // A test may seed its topics with oncelog's commands, while its application connects elsewhere.

@@ -8,14 +8,16 @@ use clap::builder::NonEmptyStringValueParser;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 
-use oncelog_admin_api::Summary;
+use oncelog_admin_api::ClientTotals;
 use oncelog_admin_api::client::{AdminPort, AdminRequest, parse_body};
 use oncelog_admin_api::{
-    ClientSummary, Doubt, HistoryPage, HistoryScan, HistoryState, HistorySummary, PastMove, PastTransaction,
+    ClientSummary, HistoryPage, HistoryScan, HistoryState, HistorySummary, InputDoubt, PastMove, PastTransaction,
 };
 use oncelog_clock::Clock;
 use oncelog_config::HostPort;
-use oncelog_engine::history::{Cause, Client, Ended, Entry, FenceCause, Fenced, Span, Spans};
+use oncelog_engine::history::{
+    FenceCause, FencingRecord, HistoryClient, HistoryEntry, OffsetSpan, RecordedAbortCause, RecordedOutcome, TopicSpans,
+};
 use oncelog_lineage::touched::{Selection, Touched};
 use oncelog_tools::progress::ProgressLine;
 
@@ -31,7 +33,13 @@ pub(super) const SCAN_TIMEOUT: Duration = Duration::from_secs(15);
 const PAGE_ITEMS: u64 = 1_000;
 /// How many fencings `txn show ID` lists.
 const SHOWN_FENCINGS: usize = 5;
-const CAUSES: [Cause; 5] = [Cause::Client, Cause::Timeout, Cause::Fenced, Cause::Admin, Cause::Restore];
+const CAUSES: [RecordedAbortCause; 5] = [
+    RecordedAbortCause::Client,
+    RecordedAbortCause::Timeout,
+    RecordedAbortCause::Fenced,
+    RecordedAbortCause::Admin,
+    RecordedAbortCause::Restore,
+];
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
@@ -115,7 +123,11 @@ impl History {
             id: self.id.clone(),
             prefix: txn.prefix.clone().unwrap_or_default(),
             client: self.client.clone(),
-            outcome: if self.aborted { Some(Ended::Aborted) } else { is_committed.then_some(Ended::Committed) },
+            outcome: if self.aborted {
+                Some(RecordedOutcome::Aborted)
+            } else {
+                is_committed.then_some(RecordedOutcome::Committed)
+            },
             group: self.group.clone(),
             topic: self.topic.clone(),
             since_ms: self.since,
@@ -220,7 +232,7 @@ fn add_facts(
     if lacks_abort {
         let HistoryPage { items, scanned, .. } = page("outcome=aborted&limit=1")?;
         let abort = items.first().map(|PastTransaction { entry, .. }| {
-            let cause = aborted_by(entry.cause.unwrap_or(Cause::Client));
+            let cause = aborted_by(entry.cause.unwrap_or(RecordedAbortCause::Client));
             format!("{}: {cause} after {}", instant(entry.ended_unix_ms), time(Some(entry.duration_ms())))
         });
         facts.extend(abort.or_else(|| none_yet(&scanned)).map(|abort| ("last abort", abort)));
@@ -233,13 +245,13 @@ fn add_facts(
     Ok(())
 }
 
-pub(super) fn aborted_by(cause: Cause) -> &'static str {
+pub(super) fn aborted_by(cause: RecordedAbortCause) -> &'static str {
     match cause {
-        Cause::Client => "its producer aborted it",
-        Cause::Fenced => "a producer initialized the id again",
-        Cause::Timeout => "it timed out",
-        Cause::Admin => "an operator aborted it",
-        Cause::Restore => "a restore aborted it",
+        RecordedAbortCause::Client => "its producer aborted it",
+        RecordedAbortCause::Fenced => "a producer initialized the id again",
+        RecordedAbortCause::Timeout => "it timed out",
+        RecordedAbortCause::Admin => "an operator aborted it",
+        RecordedAbortCause::Restore => "a restore aborted it",
     }
 }
 
@@ -363,7 +375,7 @@ impl<'a> Search<'a> {
     }
 
     fn summarize(&mut self, as_json: bool) -> Result<String, String> {
-        let mut summary = Summary::default();
+        let mut summary = ClientTotals::default();
         while !self.is_finished() {
             self.show_progress();
             let HistorySummary { clients, scanned } = self.next_page(PAGE_ITEMS)?;
@@ -376,7 +388,7 @@ impl<'a> Search<'a> {
         }
         let row = |it: &ClientSummary| {
             let ms = |ms: u64| time(ms.try_into().ok());
-            let cause = |cause: &Cause| Some(format!("{} {}", cause.name(), it.aborts.get(cause)?));
+            let cause = |cause: &RecordedAbortCause| Some(format!("{} {}", cause.name(), it.aborts.get(cause)?));
             vec![
                 it.client.as_deref().map_or_else(|| "-".to_owned(), escape),
                 it.commits.to_string(),
@@ -407,15 +419,15 @@ impl<'a> Search<'a> {
 fn mention_doubt(PastTransaction { number, doubt, .. }: &PastTransaction) {
     let why = match doubt {
         None => return,
-        Some(Doubt::Hidden) => "it is aborted or a marker, which a read_committed consumer does not get",
-        Some(Doubt::Expired) => "it was deleted before the transaction ended",
-        Some(Doubt::UnknownStart) => "the start of its input is not known",
-        Some(Doubt::Cut) => "its entry is cut",
+        Some(InputDoubt::Hidden) => "it is aborted or a marker, which a read_committed consumer does not get",
+        Some(InputDoubt::Expired) => "it was deleted before the transaction ended",
+        Some(InputDoubt::UnknownStart) => "the start of its input is not known",
+        Some(InputDoubt::Cut) => "its entry is cut",
     };
     warn(&format!("transaction {number} may not have read this record, because {why}"));
 }
 
-fn fencing(fenced: &Fenced) -> String {
+fn fencing(fenced: &FencingRecord) -> String {
     let old = who(fenced.old.as_ref());
     let by = who(fenced.by.as_ref());
     let mut text = match fenced.fenced {
@@ -434,7 +446,7 @@ fn fencing(fenced: &Fenced) -> String {
 fn moved(moved: &PastMove) -> String {
     let offset = |offset: Option<i64>| offset.map_or_else(|| "none".to_owned(), |offset| offset.to_string());
     let spans = moved.offsets.iter().flat_map(|(topic, spans)| spans.iter().map(move |span| (topic, span)));
-    let change = |(topic, span): (&String, &Span)| {
+    let change = |(topic, span): (&String, &OffsetSpan)| {
         format!("{}-{} from {} to {}", escape(topic), span.partition, offset(span.first), offset(span.end))
     };
     let changes = spans.map(change).collect::<Vec<_>>().join(", ");
@@ -443,23 +455,23 @@ fn moved(moved: &PastMove) -> String {
     format!("group {} moved {changes} ({}{by}{run})", escape(&moved.group), escape(&moved.cause))
 }
 
-fn who(client: Option<&Client>) -> String {
+fn who(client: Option<&HistoryClient>) -> String {
     let known = client.into_iter().flat_map(|it| [&it.operator, &it.client, &it.address, &it.user]).flatten();
     let known: Vec<String> = known.map(|text| escape(text)).collect();
     if known.is_empty() { "an unknown client".to_owned() } else { known.join(" ") }
 }
 
-pub(super) fn outcome(entry: &Entry) -> String {
+pub(super) fn outcome(entry: &HistoryEntry) -> String {
     let name = entry.outcome.name();
     entry.cause.map_or_else(|| name.to_owned(), |cause| format!("{name} ({})", cause.name()))
 }
 
-pub(super) fn client(entry: &Entry) -> String {
+pub(super) fn client(entry: &HistoryEntry) -> String {
     let known = [&entry.client, &entry.address, &entry.user].into_iter().flatten();
     known.map(|text| escape(text)).collect::<Vec<_>>().join(" ")
 }
 
-fn places(past: &PastTransaction, spans: &Spans) -> String {
+fn places(past: &PastTransaction, spans: &TopicSpans) -> String {
     let mut places = Vec::new();
     for (topic, spans) in spans {
         places.extend(
@@ -470,7 +482,7 @@ fn places(past: &PastTransaction, spans: &Spans) -> String {
 }
 
 /// Describes a span, and what is deleted of it.
-pub(super) fn offsets(past: &PastTransaction, topic: &str, span: &Span) -> String {
+pub(super) fn offsets(past: &PastTransaction, topic: &str, span: &OffsetSpan) -> String {
     let range = match (span.first, span.end.map(|end| end.saturating_sub(1))) {
         (Some(first), Some(last)) if first == last => first.to_string(),
         (Some(first), Some(last)) => format!("{first}-{last}"),

@@ -6,7 +6,7 @@ use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
-use oncelog_admin_api::{LostCommit, LostPartition, LostState, Page};
+use oncelog_admin_api::{ListPage, LostCommit, LostPartition, LostState};
 use oncelog_clock::Clock;
 use oncelog_tools::size;
 
@@ -55,7 +55,7 @@ impl LostCommits<'_> {
         if self.json {
             return Ok(body);
         }
-        let page: Page<LostCommit> = parse_body(&body)?;
+        let page: ListPage<LostCommit> = parse_body(&body)?;
         if page.total == 0 {
             return Ok("no commit is lost\n".to_owned());
         }
@@ -119,7 +119,7 @@ impl LostCommits<'_> {
 
     fn find(&self, Chosen { id: Id { id }, number, .. }: &Chosen) -> Result<Choice, String> {
         let path = format!("/v1/lost-commits?transactional_id={}", utf8_percent_encode(id, NON_ALPHANUMERIC));
-        let mut all = parse_body::<Page<LostCommit>>(&self.get(&path, RESPONSE_TIMEOUT)?)?.items;
+        let mut all = parse_body::<ListPage<LostCommit>>(&self.get(&path, RESPONSE_TIMEOUT)?)?.items;
         all.retain(|kept| number.is_none_or(|number| number == kept.number));
         let lost: Vec<LostCommit> = all.extract_if(.., |kept| kept.state == LostState::Lost).collect();
         let why = match all.pop() {

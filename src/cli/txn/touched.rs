@@ -3,12 +3,12 @@
 use std::io::{self, BufWriter, StdoutLock, Write};
 use std::ops::ControlFlow;
 
-use oncelog_client::history::Wanted;
+use oncelog_client::history::WantedOffsets;
 use oncelog_engine::batch::contents::StoredRecord;
-use oncelog_engine::history::{Ended, Entry};
+use oncelog_engine::history::{HistoryEntry, RecordedOutcome};
 use oncelog_lineage::touched::{self, Selection, Taker, Touched};
-use oncelog_payload::Shown;
-use oncelog_payload::json_line::{self, State, Transaction};
+use oncelog_payload::ShownRecord;
+use oncelog_payload::json_line::{self, RecordTxn, RecordTxnState};
 
 use crate::audit::ask;
 use crate::broker::BrokerArgs;
@@ -25,16 +25,16 @@ struct Printer {
 }
 
 impl Printer {
-    fn write(&mut self, entry: &Entry, range: &Wanted<'_>, record: &StoredRecord<'_>) -> io::Result<()> {
+    fn write(&mut self, entry: &HistoryEntry, range: &WantedOffsets<'_>, record: &StoredRecord<'_>) -> io::Result<()> {
         // `oncelog produce` must not take an aborted record for a committed one.
-        let aborted = range.writer.filter(|_| entry.outcome == Ended::Aborted).map(|producer| Transaction {
+        let aborted = range.writer.filter(|_| entry.outcome == RecordedOutcome::Aborted).map(|producer| RecordTxn {
             producer_id: producer.id,
             first_offset: Some(range.offsets.start),
             marker_offset: None,
-            state: State::Aborted,
+            state: RecordTxnState::Aborted,
         });
         self.line.clear();
-        let shown = Shown { record, key: None, value: None };
+        let shown = ShownRecord { record, key: None, value: None };
         json_line::write(range.topic, range.partition, &shown, aborted.as_ref(), &mut self.line)?;
         self.line.push(b'\n');
         self.records += 1;
@@ -43,7 +43,7 @@ impl Printer {
 }
 
 impl Taker for Printer {
-    fn take(&mut self, entry: &Entry, range: &Wanted<'_>, record: &StoredRecord<'_>) -> ControlFlow<()> {
+    fn take(&mut self, entry: &HistoryEntry, range: &WantedOffsets<'_>, record: &StoredRecord<'_>) -> ControlFlow<()> {
         self.written = self.write(entry, range, record);
         if self.written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     }

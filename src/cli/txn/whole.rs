@@ -8,15 +8,15 @@ use crate::servers::Servers;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_admin_api::{PastTransaction, SentOffset, WholeTransaction, WrittenPartition};
-use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
-use oncelog_config::Flags;
+use oncelog_client::{ClusterClient, Isolation, OffsetSpec, PartitionName};
+use oncelog_config::ConfigFlags;
 use oncelog_engine::RecordLocation;
-use oncelog_payload::json_line::{State, Transaction};
+use oncelog_payload::json_line::{RecordTxn, RecordTxnState};
 
 use super::{Show, Txn, history, partition_name, producer};
 use crate::broker::{BrokerArgs, Offsets, block_on};
 use crate::consume::hidden_records;
-use crate::consume::output::{Form, Output, Piece, Registered, Stop};
+use crate::consume::output::{ConsumeStop, Form, Output, Piece, Registered};
 use crate::table::{escape, instant, or_dash, table, time, warn, with_header};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -129,7 +129,12 @@ fn offsets(written: &WrittenPartition) -> String {
 }
 
 /// Prints the description and then the records. With `--json`, it prints only the records, as `oncelog consume` does.
-pub(super) fn print_records(args: &Txn, show: &Show, txn: &WholeTransaction, flags: &Flags) -> Result<(), String> {
+pub(super) fn print_records(
+    args: &Txn,
+    show: &Show,
+    txn: &WholeTransaction,
+    flags: &ConfigFlags,
+) -> Result<(), String> {
     let registry = if show.raw {
         Ok(Registered::Unwanted)
     } else {
@@ -146,27 +151,34 @@ pub(super) fn print_records(args: &Txn, show: &Show, txn: &WholeTransaction, fla
     let heading = if args.json { String::new() } else { describe(txn) + "\n" };
     block_on(async {
         let mut cluster = broker.connect(REQUEST_TIMEOUT).await?;
-        let output = Output::new(form, registry, &oncelog_payload::Filter::default())?;
+        let output = Output::new(form, registry, &oncelog_payload::SearchFilter::default())?;
         match print(&mut cluster, output, &heading, txn).await {
-            Err(Stop::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+            Err(ConsumeStop::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             printed => printed.map_err(|stop| stop.to_string()),
         }
     })?
 }
 
-async fn print(cluster: &mut Cluster, mut output: Output, heading: &str, txn: &WholeTransaction) -> Result<(), Stop> {
+async fn print(
+    cluster: &mut ClusterClient,
+    mut output: Output,
+    heading: &str,
+    txn: &WholeTransaction,
+) -> Result<(), ConsumeStop> {
     io::stdout().write_all(heading.as_bytes())?;
-    let state =
-        [State::Committed, State::Aborted].into_iter().find(|state| state.name() == txn.state).unwrap_or(State::Open);
+    let state = [RecordTxnState::Committed, RecordTxnState::Aborted]
+        .into_iter()
+        .find(|state| state.name() == txn.state)
+        .unwrap_or(RecordTxnState::Open);
     for written in &txn.partitions {
         let part = PartitionName::new(&written.topic, written.partition);
-        if state != State::Committed && cluster.shows_only_committed(&part.topic).await? {
+        if state != RecordTxnState::Committed && cluster.shows_only_committed(&part.topic).await? {
             warn(&hidden_records(&part.topic));
             continue;
         }
         let mut left = written.first_offset..written.last_offset + 1;
         let transaction =
-            Transaction { producer_id: txn.producer_id, first_offset: Some(left.start), marker_offset: None, state };
+            RecordTxn { producer_id: txn.producer_id, first_offset: Some(left.start), marker_offset: None, state };
         let start = cluster.offset(&part, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
         if start > left.start {
             warn(&format!("the records of {}-{} below offset {start} are deleted", part.topic, part.index));

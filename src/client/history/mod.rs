@@ -10,12 +10,12 @@ use bytes::Bytes;
 use tokio::task::JoinHandle;
 
 use oncelog_engine::SortedMap;
-use oncelog_engine::batch::Header;
-use oncelog_engine::history::{self, Entry, Gap, Record};
+use oncelog_engine::batch::BatchHeader;
+use oncelog_engine::history::{self, GapReason, HistoryEntry, HistoryRecord};
 
 use super::codes::{OFFSET_OUT_OF_RANGE, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION};
-use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, decompress, retrying};
-pub use spans::{Reached, SpanReader, Wanted};
+use super::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName, decompress, retrying};
+pub use spans::{ReadProgress, SpanReader, WantedOffsets};
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// Batches are decoded until their records have this size, so that a reader can see what it will need next.
@@ -55,13 +55,13 @@ pub struct HistoryReader {
     /// Whether the reader has come to its position by reading.
     has_read: bool,
     fetched_end: i64,
-    records: VecDeque<(i64, Record)>,
+    records: VecDeque<(i64, HistoryRecord)>,
     /// The fetched batches after `records`. Decoding is half of an audit's work, so another thread does it meanwhile.
     decoding: Option<JoinHandle<Result<Decoded, ClientError>>>,
 }
 
 struct Decoded {
-    records: VecDeque<(i64, Record)>,
+    records: VecDeque<(i64, HistoryRecord)>,
     /// The batches after those records.
     rest: VecDeque<Bytes>,
 }
@@ -78,7 +78,7 @@ enum Timeline {
 
 impl HistoryReader {
     /// Returns a reader at the oldest number.
-    pub async fn open(cluster: &mut Cluster) -> Result<Self, HistoryError> {
+    pub async fn open(cluster: &mut ClusterClient) -> Result<Self, HistoryError> {
         match cluster.topic_id(history::TOPIC).await {
             Ok(id) if history::is_topic_id_text(&id) => {}
             Ok(_) => return Err(HistoryError::Foreign),
@@ -126,22 +126,26 @@ impl HistoryReader {
     }
 
     /// Returns the first number with at least this time, or the end.
-    pub async fn number_at(&self, cluster: &mut Cluster, unix_ms: i64) -> Result<i64, HistoryError> {
+    pub async fn number_at(&self, cluster: &mut ClusterClient, unix_ms: i64) -> Result<i64, HistoryError> {
         let parts = std::slice::from_ref(&self.part);
         let found = cluster.offsets(parts, Isolation::ReadUncommitted, OffsetSpec::Since(unix_ms)).await?;
         Ok(found.into_values().next().unwrap_or(self.numbers.end))
     }
 
     /// Iterates over those of the next entries that need no fetch.
-    pub fn ahead(&self) -> impl Iterator<Item = &Entry> {
+    pub fn ahead(&self) -> impl Iterator<Item = &HistoryEntry> {
         self.records.iter().filter_map(|(_, record)| match record {
-            Record::Entry(entry) => Some(&**entry),
-            Record::Moved(_) | Record::Fenced(_) | Record::Gap(_) => None,
+            HistoryRecord::Entry(entry) => Some(&**entry),
+            HistoryRecord::Moved(_) | HistoryRecord::Fenced(_) | HistoryRecord::Gap(_) => None,
         })
     }
 
     /// Returns the next record below `end`. Numbers that a repair has given up come as a gap.
-    pub async fn next(&mut self, cluster: &mut Cluster, end: i64) -> Result<Option<(i64, Record)>, HistoryError> {
+    pub async fn next(
+        &mut self,
+        cluster: &mut ClusterClient,
+        end: i64,
+    ) -> Result<Option<(i64, HistoryRecord)>, HistoryError> {
         while self.position < end {
             if let Some(found) = self.poll(cluster, end).await? {
                 return Ok(Some(found));
@@ -151,7 +155,11 @@ impl HistoryReader {
     }
 
     /// Works like [`Self::next`], but also returns `None` after a fetch that brings nothing.
-    pub async fn poll(&mut self, cluster: &mut Cluster, end: i64) -> Result<Option<(i64, Record)>, HistoryError> {
+    pub async fn poll(
+        &mut self,
+        cluster: &mut ClusterClient,
+        end: i64,
+    ) -> Result<Option<(i64, HistoryRecord)>, HistoryError> {
         while self.position < end {
             if self.records.is_empty() {
                 self.take_decoded().await?;
@@ -170,7 +178,7 @@ impl HistoryReader {
                 self.records.pop_front()
             };
             // A run without a history forgets the restore, and the next one writes `not_recorded` instead.
-            if matches!(found, Some((_, Record::Gap(Gap::Restore | Gap::NotRecorded)))) {
+            if matches!(found, Some((_, HistoryRecord::Gap(GapReason::Restore | GapReason::NotRecorded)))) {
                 self.timeline = Timeline::Present;
             }
             if found.is_some() && self.timeline == Timeline::Present {
@@ -181,7 +189,7 @@ impl HistoryReader {
     }
 
     /// Fails if transactions have ended that a reader at the end has not got.
-    pub async fn check_complete(&self, cluster: &mut Cluster) -> Result<(), HistoryError> {
+    pub async fn check_complete(&self, cluster: &mut ClusterClient) -> Result<(), HistoryError> {
         self.check_on(cluster).await?;
         if self.is_behind && self.position <= self.numbers.end {
             return Err(HistoryError::Behind(self.position));
@@ -190,21 +198,21 @@ impl HistoryReader {
     }
 
     /// The topic is internal only while the broker writes it.
-    pub async fn check_on(&self, cluster: &mut Cluster) -> Result<(), HistoryError> {
+    pub async fn check_on(&self, cluster: &mut ClusterClient) -> Result<(), HistoryError> {
         let topic = retrying(cluster.request_timeout, async || cluster.topic(history::TOPIC).await).await;
         let is_on = topic.map_err(|failure| explain(failure, self.position))?.internal;
         if is_on { Ok(()) } else { Err(HistoryError::Off(self.position)) }
     }
 
     /// Returns whether the fetch has brought anything.
-    async fn fetch(&mut self, cluster: &mut Cluster) -> Result<bool, HistoryError> {
+    async fn fetch(&mut self, cluster: &mut ClusterClient) -> Result<bool, HistoryError> {
         let from = SortedMap::from([(self.part.clone(), self.fetched_end)]);
         let timeout = cluster.request_timeout;
         let read = retrying(timeout, async || cluster.read(&from, Isolation::ReadUncommitted, FETCH_WAIT).await).await;
         let read = read.map_err(|failure| explain(failure, self.position))?.pop();
         let Some(read) = read.filter(|read| read.next > read.from) else { return Ok(false) };
         self.fetched_end = read.next;
-        let has_records = |batch: &Bytes| Header::read(batch).is_some_and(|header| header.count > 0);
+        let has_records = |batch: &Bytes| BatchHeader::read(batch).is_some_and(|header| header.count > 0);
         self.start_decoding(read.batches.into_iter().filter(has_records).collect());
         Ok(true)
     }
@@ -227,7 +235,11 @@ impl HistoryReader {
     }
 
     /// Passes numbers without a record. Those that a restore has left unused are no gap by themselves.
-    async fn skip_to(&mut self, cluster: &mut Cluster, number: i64) -> Result<Option<(i64, Record)>, ClientError> {
+    async fn skip_to(
+        &mut self,
+        cluster: &mut ClusterClient,
+        number: i64,
+    ) -> Result<Option<(i64, HistoryRecord)>, ClientError> {
         let skipped = self.position..number;
         let unused = cluster.unused_offsets(std::slice::from_ref(&self.part)).await?.remove(&self.part);
         let unused = unused.unwrap_or_default();
@@ -240,7 +252,7 @@ impl HistoryReader {
         self.timeline = if is_lost { Timeline::Lost } else { Timeline::Present };
         self.position = number;
         self.has_read = false;
-        Ok((unused.used_in(skipped.clone()) > 0).then_some((skipped.start, Record::Gap(Gap::Repair))))
+        Ok((unused.used_in(skipped.clone()) > 0).then_some((skipped.start, HistoryRecord::Gap(GapReason::Repair))))
     }
 }
 
@@ -255,7 +267,7 @@ fn decode(mut rest: VecDeque<Bytes>, from: i64) -> Result<Decoded, ClientError> 
             if record.offset >= from {
                 let value = record.value.unwrap_or_default();
                 bytes += value.len();
-                records.push_back((record.offset, Record::read(value)));
+                records.push_back((record.offset, HistoryRecord::read(value)));
             }
         }
     }

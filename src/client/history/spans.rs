@@ -8,14 +8,14 @@ use std::ops::{ControlFlow, Range};
 
 use bytes::Bytes;
 
-use oncelog_engine::batch::Header;
-use oncelog_engine::history::{Entry, Span, Spans};
+use oncelog_engine::batch::BatchHeader;
+use oncelog_engine::history::{HistoryEntry, OffsetSpan, TopicSpans};
 use oncelog_engine::txn::lost::BatchPicker;
 use oncelog_engine::{Producer, SortedMap, SortedSet};
 
 use super::FETCH_WAIT;
 use crate::codes::{OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION};
-use crate::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead, retrying};
+use crate::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName, PartitionRead, retrying};
 
 /// A fetch looks at this many upcoming spans, and asks for at most this many partitions.
 const UPCOMING_SPANS: usize = 2_048;
@@ -26,7 +26,7 @@ const BATCH_BYTES: usize = 80;
 
 /// Offsets of one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Wanted<'a> {
+pub struct WantedOffsets<'a> {
     pub topic: &'a str,
     pub topic_id: &'a str,
     pub partition: i32,
@@ -38,7 +38,7 @@ pub struct Wanted<'a> {
 
 /// How far a read has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reached {
+pub enum ReadProgress {
     End,
     /// The caller has taken no more.
     Stopped,
@@ -52,21 +52,21 @@ pub enum Reached {
     Open,
 }
 
-impl<'a> Wanted<'a> {
+impl<'a> WantedOffsets<'a> {
     /// Leaves out the spans with an unknown bound.
-    pub fn written(entry: &'a Entry) -> impl Iterator<Item = Self> {
+    pub fn written(entry: &'a HistoryEntry) -> impl Iterator<Item = Self> {
         Self::all(entry, &entry.wrote, Some(entry.producer()))
     }
 
     /// Leaves out the spans with an unknown bound.
-    pub fn read(entry: &'a Entry, group: &str) -> impl Iterator<Item = Self> + use<'a> {
+    pub fn read(entry: &'a HistoryEntry, group: &str) -> impl Iterator<Item = Self> + use<'a> {
         entry.read.get(group).into_iter().flat_map(|spans| Self::all(entry, spans, None))
     }
 
-    fn all(entry: &'a Entry, spans: &'a Spans, writer: Option<Producer>) -> impl Iterator<Item = Self> {
+    fn all(entry: &'a HistoryEntry, spans: &'a TopicSpans, writer: Option<Producer>) -> impl Iterator<Item = Self> {
         spans.iter().flat_map(move |(topic, spans)| {
             let topic_id = entry.topic_ids.get(topic).map_or("", String::as_str);
-            spans.iter().filter_map(move |&Span { partition, first, end }| {
+            spans.iter().filter_map(move |&OffsetSpan { partition, first, end }| {
                 Some(Self { topic, topic_id, partition, offsets: first?..end?, writer })
             })
         })
@@ -109,11 +109,11 @@ impl SpanReader {
     /// `upcoming` is what the caller will want next, which is fetched on the way.
     pub async fn read<'a>(
         &mut self,
-        cluster: &mut Cluster,
-        wanted: &Wanted<'_>,
-        mut upcoming: impl Iterator<Item = Wanted<'a>>,
+        cluster: &mut ClusterClient,
+        wanted: &WantedOffsets<'_>,
+        mut upcoming: impl Iterator<Item = WantedOffsets<'a>>,
         take: &mut dyn FnMut(&Bytes) -> ControlFlow<()>,
-    ) -> Result<Reached, ClientError> {
+    ) -> Result<ReadProgress, ClientError> {
         let source = self.source(wanted);
         let mut left = wanted.offsets.clone();
         let mut picker = wanted.writer.map(|writer| BatchPicker::new(writer, left.start, left.end - 1));
@@ -126,31 +126,33 @@ impl SpanReader {
                     ControlFlow::Break(reached) => return Ok(reached),
                 }
             };
-            let is_early = |batch: &Bytes| Header::read(batch).is_some_and(|it| it.next_offset() <= left.start);
+            let is_early = |batch: &Bytes| BatchHeader::read(batch).is_some_and(|it| it.next_offset() <= left.start);
             for batch in read.batches.iter().skip(read.batches.partition_point(is_early)) {
-                let Some(header) = Header::read(batch).filter(|header| header.base_offset < left.end) else { break };
+                let Some(header) = BatchHeader::read(batch).filter(|header| header.base_offset < left.end) else {
+                    break;
+                };
                 let is_wanted = picker.as_mut().map_or(header.count > 0, |picker| picker.picks(&header));
                 if is_wanted && take(batch).is_break() {
-                    return Ok(Reached::Stopped);
+                    return Ok(ReadProgress::Stopped);
                 }
             }
             has_holes |= picker.is_none() && is_compacted(read, left.start..left.end.min(read.next));
             left.start = read.next;
         }
         if has_holes {
-            return Ok(Reached::Compacted);
+            return Ok(ReadProgress::Compacted);
         } else if picker.is_none_or(|picker| picker.has_all()) {
-            return Ok(Reached::End);
+            return Ok(ReadProgress::End);
         }
         let part = PartitionName::new(wanted.topic, wanted.partition);
         match Box::pin(cluster.is_hidden(&part, wanted.offsets.start)).await {
-            Ok(true) => Ok(Reached::Hidden),
+            Ok(true) => Ok(ReadProgress::Hidden),
             Err(failure) if !is_gone(&failure) => Err(failure),
-            Ok(false) | Err(_) => Ok(Reached::Gone),
+            Ok(false) | Err(_) => Ok(ReadProgress::Gone),
         }
     }
 
-    fn source(&mut self, wanted: &Wanted<'_>) -> Source {
+    fn source(&mut self, wanted: &WantedOffsets<'_>) -> Source {
         let topic = self.topics.get(wanted.topic_id).copied().unwrap_or(self.topics.len());
         if topic == self.topics.len() {
             self.topics.insert(wanted.topic_id.to_owned(), topic);
@@ -166,10 +168,10 @@ impl SpanReader {
     /// Returns the offsets for a fetch. The wanted partition is its first, because only that one gets a batch of any size.
     fn plan<'a>(
         &mut self,
-        wanted: &Wanted<'_>,
+        wanted: &WantedOffsets<'_>,
         source: Source,
         offset: i64,
-        upcoming: &mut dyn Iterator<Item = Wanted<'a>>,
+        upcoming: &mut dyn Iterator<Item = WantedOffsets<'a>>,
     ) -> SortedMap<PartitionName, i64> {
         let first = PartitionName::new(wanted.topic, wanted.partition);
         let mut from = SortedMap::from([(first.clone(), offset)]);
@@ -191,14 +193,14 @@ impl SpanReader {
     /// Keeps what a fetch from these offsets brings, or says why the wanted partition gives nothing.
     async fn fetch(
         &mut self,
-        cluster: &mut Cluster,
-        wanted: &Wanted<'_>,
+        cluster: &mut ClusterClient,
+        wanted: &WantedOffsets<'_>,
         source: Source,
         mut from: SortedMap<PartitionName, i64>,
-    ) -> Result<ControlFlow<Reached>, ClientError> {
+    ) -> Result<ControlFlow<ReadProgress>, ClientError> {
         let part = PartitionName::new(wanted.topic, wanted.partition);
         let Some(&offset) = from.get(&part).filter(|_| !self.deleted_topics.contains(&source.topic)) else {
-            return Ok(ControlFlow::Break(Reached::Gone));
+            return Ok(ControlFlow::Break(ReadProgress::Gone));
         };
         let partition_bytes = self.max_bytes / 4 / self.sources.len();
         let timeout = cluster.request_timeout;
@@ -218,9 +220,9 @@ impl SpanReader {
         };
         if !retrying(timeout, look_up).await? {
             self.deleted_topics.insert(source.topic);
-            return Ok(ControlFlow::Break(Reached::Gone));
+            return Ok(ControlFlow::Break(ReadProgress::Gone));
         }
-        let Some(reads) = reads else { return Ok(ControlFlow::Break(Reached::Gone)) };
+        let Some(reads) = reads else { return Ok(ControlFlow::Break(ReadProgress::Gone)) };
         let is_at_end = reads.iter().any(|read| read.part == part && read.next <= offset && read.end <= offset);
         let is_empty = !reads.iter().any(|read| read.part == part && read.next > offset);
         self.keep(source, reads);
@@ -229,11 +231,11 @@ impl SpanReader {
         }
         // A topic that hides aborted records ends at its last stable offset for every reader.
         Ok(if is_at_end && cluster.hides_aborted(&part, offset).await? {
-            ControlFlow::Break(Reached::Open)
+            ControlFlow::Break(ReadProgress::Open)
         } else if cluster.offset(&part, Isolation::ReadUncommitted, OffsetSpec::End).await? <= offset {
-            ControlFlow::Break(Reached::Gone)
+            ControlFlow::Break(ReadProgress::Gone)
         } else if is_at_end && wanted.writer.is_none() {
-            ControlFlow::Break(Reached::Open)
+            ControlFlow::Break(ReadProgress::Open)
         } else {
             ControlFlow::Continue(())
         })
@@ -261,11 +263,11 @@ impl SpanReader {
 
 /// Whether any of these offsets holds neither a record nor a marker. They must lie within the read.
 fn is_compacted(read: &PartitionRead, offsets: Range<i64>) -> bool {
-    let is_early = |header: &Header| header.next_offset() <= offsets.start;
-    let is_within = |header: &Header| header.base_offset < offsets.end;
-    let shared = |header: Header| header.next_offset().min(offsets.end) - header.base_offset.max(offsets.start);
-    let early = read.batches.partition_point(|batch| Header::read(batch).as_ref().is_some_and(is_early));
-    let visible = read.batches.iter().skip(early).filter_map(|batch| Header::read(batch)).take_while(is_within);
+    let is_early = |header: &BatchHeader| header.next_offset() <= offsets.start;
+    let is_within = |header: &BatchHeader| header.base_offset < offsets.end;
+    let shared = |header: BatchHeader| header.next_offset().min(offsets.end) - header.base_offset.max(offsets.start);
+    let early = read.batches.partition_point(|batch| BatchHeader::read(batch).as_ref().is_some_and(is_early));
+    let visible = read.batches.iter().skip(early).filter_map(|batch| BatchHeader::read(batch)).take_while(is_within);
     let whole = visible.filter(|header| i64::from(header.count) == header.next_offset() - header.base_offset);
     let early = read.hidden.partition_point(|head| is_early(&head.header));
     let hidden = read.hidden.iter().skip(early).map(|head| head.header).take_while(is_within);

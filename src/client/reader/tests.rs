@@ -2,8 +2,8 @@ use kafka_protocol::messages::ProducerId;
 use kafka_protocol::messages::fetch_response::AbortedTransaction;
 
 use oncelog_engine::Producer;
-use oncelog_engine::batch::build::Batch;
-use oncelog_engine::batch::marker::Marker;
+use oncelog_engine::batch::build::BatchToWrite;
+use oncelog_engine::batch::marker::TxnMarker;
 use oncelog_engine::batch::patch;
 
 use super::*;
@@ -23,15 +23,17 @@ fn log(pieces: &[Piece]) -> Bytes {
                 let transactional = *id >= 0;
                 let records: Vec<_> = values.iter().map(|value| (*value).to_owned().into()).collect();
                 let count = i64::try_from(values.len()).unwrap();
-                let mut batch =
-                    Batch { producer: (*id, 0, 0), transactional, wall_ms: 1, records }.encode().unwrap().to_vec();
+                let mut batch = BatchToWrite { producer: (*id, 0, 0), transactional, wall_ms: 1, records }
+                    .encode()
+                    .unwrap()
+                    .to_vec();
                 patch(&mut batch, offset, 0);
                 log.extend(batch);
                 offset = offset.checked_add(count).unwrap();
             }
             Piece::Marker(id, outcome) => {
                 let producer = Producer { id: *id, epoch: 0 };
-                let marker = Marker { producer, outcome: *outcome, coordinator_epoch: 0 };
+                let marker = TxnMarker { producer, outcome: *outcome, coordinator_epoch: 0 };
                 log.extend(marker::write(&marker, offset, 0, 1, false));
                 offset = offset.checked_add(1).unwrap();
             }

@@ -1,15 +1,15 @@
-use oncelog_engine::batch::build::Batch;
-use oncelog_engine::batch::check::{self, Keys, Rules, TimestampType};
-use oncelog_engine::batch::contents::Contents;
-use oncelog_engine::batch::samples::{self, Entry};
+use oncelog_engine::batch::build::BatchToWrite;
+use oncelog_engine::batch::check::{self, BatchRules, KeyRule, TimestampType};
+use oncelog_engine::batch::contents::BatchContents;
+use oncelog_engine::batch::samples::{self, SampleRecord};
 use oncelog_engine::batch::{CodecBudget, RecordsError};
 
 use super::*;
 
-const RULES: Rules = Rules {
+const RULES: BatchRules = BatchRules {
     max_message_bytes: 1 << 20,
     segment_bytes: 1 << 30,
-    keys: Keys::Optional,
+    keys: KeyRule::Optional,
     timestamp_type: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: 1000,
@@ -17,14 +17,17 @@ const RULES: Rules = Rules {
     produce_version: 9,
 };
 
-fn batch(producer: (i64, i16, i32), transactional: bool, values: &[&str]) -> Batch {
+fn batch(producer: (i64, i16, i32), transactional: bool, values: &[&str]) -> BatchToWrite {
     let records = values.iter().map(|value| (*value).to_owned().into()).collect();
-    Batch { producer, transactional, wall_ms: RULES.now_wall_ms, records }
+    BatchToWrite { producer, transactional, wall_ms: RULES.now_wall_ms, records }
 }
 
 fn values(batch: &[u8]) -> Result<Vec<(i64, String)>, RecordsError> {
     let text = |value: Option<&[u8]>| String::from_utf8(value.unwrap_or_default().to_vec()).unwrap();
-    Contents::of(batch, usize::MAX)?.records().map(|record| record.map(|one| (one.offset, text(one.value)))).collect()
+    BatchContents::of(batch, usize::MAX)?
+        .records()
+        .map(|record| record.map(|one| (one.offset, text(one.value))))
+        .collect()
 }
 
 /// The broker's validation accepts the client's batches and decodes the same fields.
@@ -51,8 +54,13 @@ fn encoded_batches_pass_the_brokers_validation() {
 #[test]
 fn other_producers_records_are_read() {
     let entries = [
-        Entry { delta_ms: -5, key: Some(vec![1; 300]), value: Some(b"one".to_vec()), headers: vec![("h", Some("v"))] },
-        Entry { delta_ms: i64::MAX, value: None, ..Entry::default() },
+        SampleRecord {
+            delta_ms: -5,
+            key: Some(vec![1; 300]),
+            value: Some(b"one".to_vec()),
+            headers: vec![("h", Some("v"))],
+        },
+        SampleRecord { delta_ms: i64::MAX, value: None, ..SampleRecord::default() },
     ];
     let mut header = samples::header(2);
     header.base_offset = 40;
@@ -78,7 +86,7 @@ fn malformed_batches_are_refused() {
     ] {
         assert_eq!(next(&mut bytes), want, "{name}");
     }
-    let payload = samples::encode(&[Entry { value: Some(b"v".to_vec()), ..Entry::default() }]);
+    let payload = samples::encode(&[SampleRecord { value: Some(b"v".to_vec()), ..SampleRecord::default() }]);
     let mut bytes = Bytes::from(samples::assemble(&samples::header(i32::MAX), &payload));
     let (_, whole) = next(&mut bytes).unwrap().unwrap();
     assert!(values(&whole).is_err(), "more records are counted than are there");

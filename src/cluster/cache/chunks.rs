@@ -16,13 +16,13 @@ use parking_lot::Mutex;
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, File};
 use oncelog_store::names::CHUNKS;
-use oncelog_store::reclaim::Held;
+use oncelog_store::reclaim::HeldFile;
 
-use crate::Sizes;
+use crate::ClusterSizes;
 
 pub(crate) struct Cache {
     pub(crate) disk: Arc<dyn Disk>,
-    pub(crate) sizes: Sizes,
+    pub(crate) sizes: ClusterSizes,
     /// Answers the questions that hold for every file of the disk.
     pub(crate) probe: Arc<dyn File>,
     /// The number of the newest chunk. It also serves as the time of a chunk's last use.
@@ -77,7 +77,7 @@ pub(crate) fn as_usize(number: u64) -> usize {
 }
 
 impl Cache {
-    pub(crate) fn create(disk: Arc<dyn Disk>, sizes: Sizes) -> Result<Arc<Self>, StoreError> {
+    pub(crate) fn create(disk: Arc<dyn Disk>, sizes: ClusterSizes) -> Result<Arc<Self>, StoreError> {
         let probe = disk.create_dir(Path::new(CHUNKS)).and_then(|()| disk.create(&path_of(0)));
         let probe = probe.and_then(|probe| probe.write_at(&[IoSlice::new(&[0])], 0).map(|()| probe));
         let probe = probe.map_err(|error| StoreError::Broken(format!("the cache in data_dir: {error}")))?;
@@ -151,7 +151,7 @@ impl Cache {
     pub(crate) fn sweep(&self) {
         let unused = std::mem::take(&mut *self.unused.lock());
         for number in unused {
-            let held = Held::open(&*self.disk, &path_of(number));
+            let held = HeldFile::open(&*self.disk, &path_of(number));
             match self.disk.remove(&path_of(number)).map_err(|error| self.failed(error)) {
                 Ok(()) => held.hand_over(),
                 Err(_) => self.unused.lock().push(number),

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use oncelog_store::error::Damage;
+use oncelog_store::error::DataDamage;
 use parking_lot::{Condvar, Mutex};
 
 use oncelog_store::StoreError;
@@ -25,7 +25,7 @@ use crate::journal::format::{ObjectName, Piece, PiecePage};
 use crate::services::backend::Unavailable;
 use crate::state::file::Uncached;
 use crate::state::replicated_state::ReplicatedState;
-use crate::state::spans::Spans;
+use crate::state::spans::ByteSpans;
 use failed::Failed;
 pub(crate) use queue::Priority;
 use queue::Queue;
@@ -48,7 +48,7 @@ pub(crate) enum Wanted {
 #[derive(Clone)]
 enum Loaded {
     Piece(Arc<Chunk>),
-    Page(Arc<Spans<Piece>>),
+    Page(Arc<ByteSpans<Piece>>),
 }
 
 impl Wanted {
@@ -142,7 +142,7 @@ pub(crate) fn as_io(error: &StoreError) -> io::Error {
         StoreError::Busy(why) => io::Error::other(Unavailable::new(why.clone())),
         StoreError::Deposed(_) => io::Error::other(error.clone()),
         StoreError::Full(why)
-        | StoreError::Damaged(Damage { why, .. })
+        | StoreError::Damaged(DataDamage { why, .. })
         | StoreError::Broken(why)
         | StoreError::NewerFormat(why) => io::Error::other(why.clone()),
     }
@@ -193,7 +193,11 @@ impl ReplicatedState {
         }
     }
 
-    pub(crate) fn load_page(&self, page: &Arc<PiecePage>, priority: Priority) -> Result<Arc<Spans<Piece>>, StoreError> {
+    pub(crate) fn load_page(
+        &self,
+        page: &Arc<PiecePage>,
+        priority: Priority,
+    ) -> Result<Arc<ByteSpans<Piece>>, StoreError> {
         let cached = self.downloads.pages.lock().get(&page.page);
         match cached.map_or_else(|| self.obtain(Wanted::Page(Arc::clone(page)), priority), |it| Ok(Loaded::Page(it)))? {
             Loaded::Page(pieces) => Ok(pieces),
@@ -284,7 +288,7 @@ impl ReplicatedState {
         all.iter().zip(read).map(load).collect()
     }
 
-    fn keep_page(&self, page: &PiecePage, pieces: Spans<Piece>) -> Loaded {
+    fn keep_page(&self, page: &PiecePage, pieces: ByteSpans<Piece>) -> Loaded {
         let pieces = Arc::new(pieces);
         self.downloads.pages.lock().insert(&page.page, Arc::clone(&pieces), self.limits().transfers.page_bytes);
         Loaded::Page(pieces)

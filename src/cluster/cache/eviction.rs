@@ -10,7 +10,7 @@ use oncelog_store::disk::Disk;
 use crate::cache::chunks::Local;
 use crate::state::file::{Content, ReplicatedFile};
 use crate::state::replicated_state::ReplicatedState;
-use crate::state::spans::{Span, length};
+use crate::state::spans::{ByteSpan, length};
 
 /// Eviction looks at every chunk, so it frees this share of the limit more than it must.
 const SLACK_DIVISOR: u64 = 10;
@@ -30,7 +30,7 @@ struct Candidate {
 }
 
 impl Candidate {
-    fn of(replicated: &Arc<ReplicatedFile>, span: &Span<Local>, is_needed_to_open: bool) -> Option<Self> {
+    fn of(replicated: &Arc<ReplicatedFile>, span: &ByteSpan<Local>, is_needed_to_open: bool) -> Option<Self> {
         let Local::Chunk(chunk) = &span.value else { return None };
         Some(Self {
             may_be_last_copy: false,
@@ -44,7 +44,7 @@ impl Candidate {
 }
 
 impl Content {
-    fn may_evict(&self, span: &Span<Local>) -> bool {
+    fn may_evict(&self, span: &ByteSpan<Local>) -> bool {
         self.pieces.covers(&span.range) || is_in(Bug::UnstoredBytesEvicted) && span.range.end <= self.sent
     }
 }
@@ -101,7 +101,7 @@ impl ReplicatedState {
             let active = files.keys().rev().find(|name| name.ends_with(".log"));
             for (name, replicated) in files.iter() {
                 let content = replicated.content.lock();
-                let is_end = |span: &Span<Local>| Some(name) == active && span.range.end == content.size;
+                let is_end = |span: &ByteSpan<Local>| Some(name) == active && span.range.end == content.size;
                 let spans = content.local.all().iter().filter(|span| content.may_evict(span));
                 candidates.extend(
                     spans.filter_map(|span| Candidate::of(replicated, span, !name.contains(".log") || is_end(span))),

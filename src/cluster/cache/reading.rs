@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use crate::cache::chunks::{Local, as_usize};
 use crate::cache::downloads::{Priority, Wanted, as_io};
-use crate::journal::format::{Piece, Place};
+use crate::journal::format::{BucketPlace, Piece};
 use crate::services::backend::Unavailable;
-use crate::state::file::{ReplicatedFile, Source, Uncached};
+use crate::state::file::{ByteLocation, ReplicatedFile, Uncached};
 use crate::state::replicated_state::ReplicatedState;
-use crate::state::spans::{Span, intersection};
+use crate::state::spans::{ByteSpan, intersection};
 
 /// A read of this size is taken for that of a consumer or a scan.
 const SEQUENTIAL_BYTES: usize = 32 << 10;
@@ -31,11 +31,11 @@ impl ReplicatedState {
         let of = |used, piece| Wanted::Piece(Uncached { replicated: Arc::clone(replicated), piece, used, truncations });
         let mut wanted = Vec::new();
         for gap in content.local.gaps(&intersection(range, &(0..content.size))) {
-            for Span { range, value } in content.pieces.overlapping(&gap) {
+            for ByteSpan { range, value } in content.pieces.overlapping(&gap) {
                 match value {
                     _ if wanted.len() >= most => return wanted,
-                    Place::Piece(piece) => wanted.push(of(range.clone(), *piece)),
-                    Place::Page(page) => match self.downloads.pages.lock().get(&page.page) {
+                    BucketPlace::Piece(piece) => wanted.push(of(range.clone(), *piece)),
+                    BucketPlace::Page(page) => match self.downloads.pages.lock().get(&page.page) {
                         None => wanted.push(Wanted::Page(Arc::clone(page))),
                         Some(pieces) => {
                             let spans = pieces.overlapping(&intersection(&gap, range)).iter().take(most - wanted.len());
@@ -49,13 +49,18 @@ impl ReplicatedState {
     }
 
     /// Returns the piece of a span that has the byte at `pos`, and may wait for a page.
-    pub(crate) fn piece_at(&self, span: &Span<Place>, pos: u64, priority: Priority) -> io::Result<Span<Piece>> {
+    pub(crate) fn piece_at(
+        &self,
+        span: &ByteSpan<BucketPlace>,
+        pos: u64,
+        priority: Priority,
+    ) -> io::Result<ByteSpan<Piece>> {
         let page = match &span.value {
-            Place::Piece(piece) => return Ok(Span { range: span.range.clone(), value: *piece }),
-            Place::Page(page) => self.load_page(page, priority).map_err(|error| as_io(&error))?,
+            BucketPlace::Piece(piece) => return Ok(ByteSpan { range: span.range.clone(), value: *piece }),
+            BucketPlace::Page(page) => self.load_page(page, priority).map_err(|error| as_io(&error))?,
         };
         let found = page.find(pos).ok_or_else(|| io::Error::other(format!("no piece of its page has byte {pos}")))?;
-        Ok(Span { range: intersection(&found.range, &span.range), value: found.value })
+        Ok(ByteSpan { range: intersection(&found.range, &span.range), value: found.value })
     }
 
     /// Reads until `buf` is full or the file ends.
@@ -66,16 +71,16 @@ impl ReplicatedState {
         while let Some(rest) = buf.get_mut(filled..).filter(|rest| !rest.is_empty()) {
             let at = pos.saturating_add(filled as u64);
             let (local, local_end) = match replicated.locate(at)? {
-                Source::Local(local, end) => (local, end),
-                Source::Bucket(span, truncations) => {
-                    let Span { range: used, value: piece } = self.piece_at(&span, at, priority)?;
+                ByteLocation::Local(local, end) => (local, end),
+                ByteLocation::Bucket(span, truncations) => {
+                    let ByteSpan { range: used, value: piece } = self.piece_at(&span, at, priority)?;
                     let used_end = used.end;
                     self.request_ahead(self.wanted(replicated, &(used_end..end), AHEAD_PIECES));
                     let chunk = self
                         .download(Uncached { replicated: Arc::clone(replicated), piece, used, truncations }, priority);
                     (Local::Chunk(chunk.map_err(|error| as_io(&error))?), used_end)
                 }
-                Source::End => break,
+                ByteLocation::End => break,
             };
             let count = rest.len().min(as_usize(local_end - at));
             local.read(rest.split_at_mut(count).0, at)?;
@@ -160,9 +165,9 @@ impl ReplicatedState {
         while let Some(rest) = buf.get_mut(filled..).filter(|rest| !rest.is_empty()) {
             let at = pos.saturating_add(filled as u64);
             let (local, end) = match replicated.locate(at)? {
-                Source::Local(local, end) => (local, end),
-                Source::Bucket(..) => return Ok((filled > 0).then_some(filled)),
-                Source::End => break,
+                ByteLocation::Local(local, end) => (local, end),
+                ByteLocation::Bucket(..) => return Ok((filled > 0).then_some(filled)),
+                ByteLocation::End => break,
             };
             let part = rest.split_at_mut(rest.len().min(as_usize(end - at))).0;
             let read = match &local {
@@ -188,7 +193,7 @@ impl ReplicatedState {
         len: usize,
     ) -> io::Result<usize> {
         self.read_ahead(replicated, pos);
-        let Source::Local(Local::Chunk(chunk), end) = replicated.locate(pos)? else {
+        let ByteLocation::Local(Local::Chunk(chunk), end) = replicated.locate(pos)? else {
             return Err(ErrorKind::Unsupported.into());
         };
         chunk.file()?.send_to(socket, pos - chunk.at, len.min(as_usize(end - pos)))

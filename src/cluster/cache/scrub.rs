@@ -5,9 +5,9 @@ use std::sync::Arc;
 use oncelog_store::StoreError;
 
 use crate::cache::downloads::Priority;
-use crate::journal::format::{FileNumber, Piece, Place};
+use crate::journal::format::{BucketPlace, FileNumber, Piece};
 use crate::state::replicated_state::ReplicatedState;
-use crate::state::spans::Span;
+use crate::state::spans::ByteSpan;
 
 /// One pass over the cached pieces of all files.
 pub struct CacheScrub {
@@ -26,10 +26,10 @@ impl CacheScrub {
     /// Verifies one piece, and notes its object if that is faulty. Returns the piece's size, or `None` at the end of the
     /// pass. After `Busy` it can be repeated.
     pub fn step(&mut self) -> Result<Option<u64>, StoreError> {
-        let Some(Span { range, value }) = self.next_cached() else { return Ok(None) };
-        let Span { range, value: piece } = match value {
-            Place::Piece(piece) => Span { range, value: piece },
-            Place::Page(page) => match self.replicated_state.load_page(&page, Priority::Sequential) {
+        let Some(ByteSpan { range, value }) = self.next_cached() else { return Ok(None) };
+        let ByteSpan { range, value: piece } = match value {
+            BucketPlace::Piece(piece) => ByteSpan { range, value: piece },
+            BucketPlace::Page(page) => match self.replicated_state.load_page(&page, Priority::Sequential) {
                 Ok(pieces) => {
                     pieces.within(&range).next().ok_or_else(|| StoreError::broken_invariant(&"a page has a gap"))?
                 }
@@ -46,7 +46,7 @@ impl CacheScrub {
     }
 
     /// Returns the rest of the next place, from its first cached byte on.
-    fn next_cached(&mut self) -> Option<Span<Place>> {
+    fn next_cached(&mut self) -> Option<ByteSpan<BucketPlace>> {
         loop {
             let replicated = self.replicated_state.state.lock().directory.file(*self.files.last()?).cloned();
             if let Some(replicated) = replicated {

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 
 use oncelog_engine::SortedMap;
 use oncelog_engine::log::SegmentSettings;
-use oncelog_store::Sizes;
+use oncelog_store::StoreSizes;
 use oncelog_store::disk::{Disk, File};
 
 use crate::cache::chunks::{Local, as_usize};
@@ -23,7 +23,7 @@ use crate::services::backend::Unavailable;
 use crate::state::directory::Dir;
 use crate::state::file::ReplicatedFile;
 use crate::state::replicated_state::ReplicatedState;
-use crate::state::spans::{Span, Spans, length};
+use crate::state::spans::{ByteSpan, ByteSpans, length};
 
 /// Only the interval matters, because nothing is appended.
 pub const VIEW_SETTINGS: SegmentSettings = SegmentSettings {
@@ -43,7 +43,7 @@ pub(crate) enum Purpose {
 
 /// How a view compares with its log now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Freshness {
+pub enum ViewFreshness {
     Current,
     /// The log has other segments. What the view has is still right.
     Outdated,
@@ -51,7 +51,7 @@ pub enum Freshness {
     Void,
 }
 
-pub struct View {
+pub struct CachedLogView {
     replicated_state: Arc<ReplicatedState>,
     purpose: Purpose,
     dir: String,
@@ -62,7 +62,7 @@ pub struct View {
 }
 
 struct Comparison {
-    freshness: Freshness,
+    freshness: ViewFreshness,
     /// The replicated state's count at that time.
     reshapes: u64,
 }
@@ -75,7 +75,7 @@ struct ViewedFile {
     truncations: u64,
     size: AtomicU64,
     /// The ranges that warming has needed.
-    needed: Mutex<Spans<()>>,
+    needed: Mutex<ByteSpans<()>>,
 }
 
 pub(crate) fn is_segment(path: &str) -> bool {
@@ -95,8 +95,8 @@ fn mark(replicated: &ReplicatedFile, range: &Range<u64>, is_needed: bool) {
     }
 }
 
-impl View {
-    /// See [`Sizes::followed_bytes`](crate::Sizes::followed_bytes).
+impl CachedLogView {
+    /// See [`StoreSizes::followed_bytes`](crate::ClusterSizes::followed_bytes).
     pub fn max_followed_bytes(&self) -> u64 {
         self.replicated_state.sizes().followed_bytes
     }
@@ -131,7 +131,7 @@ impl View {
         let segments =
             segments(files).filter_map(|(name, _)| viewed.get(&Path::new(dir).join(name))).cloned().collect();
         let reshapes = replicated_state.counters.reshapes.load(Ordering::Relaxed);
-        let compared = Mutex::new(Comparison { freshness: Freshness::Current, reshapes });
+        let compared = Mutex::new(Comparison { freshness: ViewFreshness::Current, reshapes });
         Self {
             replicated_state: Arc::clone(replicated_state),
             purpose,
@@ -165,7 +165,7 @@ impl View {
     }
 
     /// This takes constant time unless a segment of any log was created, renamed, removed or truncated.
-    pub fn freshness(&self) -> Freshness {
+    pub fn freshness(&self) -> ViewFreshness {
         let mut compared = self.compared.lock();
         let reshapes = self.replicated_state.counters.reshapes.load(Ordering::Relaxed);
         if compared.reshapes != reshapes {
@@ -174,12 +174,12 @@ impl View {
         compared.freshness
     }
 
-    fn compare(&self) -> Freshness {
+    fn compare(&self) -> ViewFreshness {
         let is_cut = |file: &Arc<ViewedFile>| {
             file.replicated.as_ref().is_some_and(|it| it.content.lock().truncations != file.truncations)
         };
         if self.files.lock().values().any(is_cut) {
-            return Freshness::Void;
+            return ViewFreshness::Void;
         }
         let state = self.replicated_state.state.lock();
         let now = state
@@ -190,7 +190,7 @@ impl View {
             .flat_map(segments)
             .map(|(_, replicated)| replicated.number);
         let then = self.segments.iter().filter_map(|file| Some(file.replicated.as_ref()?.number));
-        if now.eq(then) { Freshness::Current } else { Freshness::Outdated }
+        if now.eq(then) { ViewFreshness::Current } else { ViewFreshness::Outdated }
     }
 
     fn file(&self, path: &Path) -> io::Result<Arc<ViewedFile>> {
@@ -207,8 +207,8 @@ impl Purpose {
     }
 }
 
-impl Disk for View {
-    fn sizes(&self) -> Sizes {
+impl Disk for CachedLogView {
+    fn sizes(&self) -> StoreSizes {
         self.replicated_state.cache.disk.sizes()
     }
 
@@ -315,17 +315,17 @@ impl ViewedFile {
     fn keep_only_needed(&self) -> io::Result<()> {
         let Some(replicated) = &self.replicated else { return Ok(()) };
         let needed = self.needed.lock();
-        let is_wasteful = |span: &&Span<Local>| {
+        let is_wasteful = |span: &&ByteSpan<Local>| {
             let needed_bytes: u64 = needed.within(&span.range).map(|it| length(&it.range)).sum();
             needed_bytes > 0
                 && length(&span.range) > 2 * needed_bytes + self.replicated_state.sizes().block_bytes as u64
         };
         let content = replicated.content.lock();
         let stored = content.local.all().iter().filter(|span| content.pieces.covers(&span.range));
-        let wasteful: Vec<Span<Local>> = stored.filter(is_wasteful).cloned().collect();
+        let wasteful: Vec<ByteSpan<Local>> = stored.filter(is_wasteful).cloned().collect();
         drop(content);
-        for Span { range, value } in &wasteful {
-            for Span { range, .. } in needed.within(range) {
+        for ByteSpan { range, value } in &wasteful {
+            for ByteSpan { range, .. } in needed.within(range) {
                 let mut bytes = Vec::new();
                 value.read_verified(&range, &mut bytes)?;
                 let chunk = self.replicated_state.cache.chunk(range.start, &[IoSlice::new(&bytes)])?;

@@ -5,18 +5,18 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::log::segments::partition_dir;
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::partition::AbortedTxn;
 use oncelog_engine::{SortedMap, SortedSet};
-use oncelog_store::log::{Log, LogFacts, Replay, prefetch_for_opening, uncached_for_opening};
+use oncelog_store::log::{Log, LogFacts, LogVisitor, prefetch_for_opening, uncached_for_opening};
 use oncelog_store::{StoreError, parallel};
 
-use crate::cache::view::{Purpose, VIEW_SETTINGS, View};
+use crate::cache::view::{CachedLogView, Purpose, VIEW_SETTINGS};
 use crate::state::directory::Dir;
 use crate::state::replicated_state::ReplicatedState;
 use crate::state::spans::length;
@@ -26,7 +26,7 @@ const LOGS_AT_ONCE: usize = 512;
 const CACHE_DIVISOR: u64 = 8;
 
 /// Goes through the logs in *passes*, and opens those whose uncached bytes have changed since it last did.
-pub struct Warmer {
+pub struct CacheWarmer {
     replicated_state: Arc<ReplicatedState>,
     /// The state of each log after it was opened. It has an entry for no more than every log.
     warmed: SortedMap<String, Fingerprint>,
@@ -65,7 +65,7 @@ impl Fingerprint {
     }
 }
 
-impl Warmer {
+impl CacheWarmer {
     pub fn new(replicated_state: Arc<ReplicatedState>) -> Self {
         Self { replicated_state, warmed: SortedMap::new(), due: Vec::new(), starts: None }
     }
@@ -84,7 +84,9 @@ impl Warmer {
         let setup = &self.replicated_state.setup;
         let threads = if setup.has_download_threads { setup.limits.transfers.download_threads } else { 1 };
         // Neighbors often share an object, and then a request if they are asked for together.
-        let ask = |(log, view): &(DueLog, Arc<View>)| prefetch_for_opening(&**view, Path::new(&log.dir), log.row.point);
+        let ask = |(log, view): &(DueLog, Arc<CachedLogView>)| {
+            prefetch_for_opening(&**view, Path::new(&log.dir), log.row.point)
+        };
         parallel::map(threads, logs.iter().collect(), ask);
         let mut outcome = Ok(());
         for (opened, log) in parallel::map(threads, logs, |(log, view)| (open(&log, &view, starts), log)) {
@@ -105,7 +107,7 @@ impl Warmer {
         outcome.map(|()| self.due.len())
     }
 
-    fn take_next(&mut self) -> Vec<(DueLog, Arc<View>)> {
+    fn take_next(&mut self) -> Vec<(DueLog, Arc<CachedLogView>)> {
         let mut logs = Vec::new();
         let mut bytes = 0;
         while logs.len() < LOGS_AT_ONCE
@@ -114,7 +116,7 @@ impl Warmer {
         {
             let files = self.replicated_state.state.lock().directory.dirs().get(&log.dir).cloned().unwrap_or_default();
             log.viewed = Fingerprint { of_uncached: 0, ..Fingerprint::of(&files) };
-            let view = Arc::new(View::of(&self.replicated_state, &log.dir, &files, Purpose::Warming));
+            let view = Arc::new(CachedLogView::of(&self.replicated_state, &log.dir, &files, Purpose::Warming));
             bytes += uncached_for_opening(&*view, Path::new(&log.dir), log.row.point);
             logs.push((log, view));
         }
@@ -163,11 +165,11 @@ impl Warmer {
     }
 }
 
-fn open(log: &DueLog, view: &Arc<View>, starts: &Incarnations) -> Result<(), StoreError> {
+fn open(log: &DueLog, view: &Arc<CachedLogView>, starts: &Incarnations) -> Result<(), StoreError> {
     let starts = &starts.at(log.topic.leader_epoch(starts.current()));
     let facts = LogFacts::after_crash(&log.row, starts);
     // Damage is for the leader to report. It can also be an effect of the view, or of a row that is older than it.
-    match Log::open(Arc::<View>::clone(view), Path::new(&log.dir), VIEW_SETTINGS, facts, &mut Unread) {
+    match Log::open(Arc::<CachedLogView>::clone(view), Path::new(&log.dir), VIEW_SETTINGS, facts, &mut Unread) {
         Err(error @ StoreError::Busy(_)) => Err(error),
         Ok(_) | Err(_) => view.keep_only_needed().map_err(|error| StoreError::from_write("the cache", &error)),
     }
@@ -176,12 +178,12 @@ fn open(log: &DueLog, view: &Arc<View>, starts: &Incarnations) -> Result<(), Sto
 /// Lets the log be read as for its producers, and keeps nothing.
 struct Unread;
 
-impl Replay for Unread {
+impl LogVisitor for Unread {
     fn snapshot(&mut self, _bytes: &[u8]) -> bool {
         true
     }
 
-    fn batch(&mut self, _header: &Header, _control: Option<&[u8]>) -> Option<Aborted> {
+    fn batch(&mut self, _header: &BatchHeader, _control: Option<&[u8]>) -> Option<AbortedTxn> {
         None
     }
 }

@@ -25,18 +25,18 @@ use crate::checkpoints::layers::{Layers, NewLayer};
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::pages::{Run, due_runs, upload_next_runs};
 use crate::checkpoints::tails::reaches;
-use crate::journal::evidence::Evidence;
-use crate::journal::format::{Entry, FileNumber, ObjectName, PAGED, Page, Piece, Retained};
-use crate::journal::writer::Writer;
-use crate::services::backend::{Position, Unavailable};
-use crate::state::replicated_state::{ReplicatedState, State};
+use crate::journal::evidence::JournalEvidence;
+use crate::journal::format::{Entry, FileNumber, ObjectName, PAGED, Page, Piece, RetainedCheckpoint};
+use crate::journal::writer::LeaderWriter;
+use crate::services::backend::{FramePosition, Unavailable};
+use crate::state::replicated_state::{LockedState, ReplicatedState};
 
 /// A checkpoint under way. A leader runs one at a time.
-pub struct Checkpoint {
+pub struct CheckpointRun {
     cut: Cut,
     floor: ObjectName,
     wall_ms: i64,
-    cut_before: Position,
+    cut_before: FramePosition,
     /// The pieces that are still to be paged. They are known when all are uploaded.
     runs: Option<Vec<Run>>,
     /// The changes of the manifest's records. They are known when it lists itself.
@@ -46,7 +46,7 @@ pub struct Checkpoint {
 /// What a leader remembers of its last checkpoint in a format with layers.
 #[derive(Default)]
 pub(crate) struct LastCheckpoint {
-    checkpoints: Vec<Retained>,
+    checkpoints: Vec<RetainedCheckpoint>,
     layers: Layers,
     meta_layers: Layers,
 }
@@ -64,7 +64,7 @@ impl LastCheckpoint {
 
 /// Has the next checkpoint upload everything if a page of the last one's layers is lost, because all later ones would
 /// share it. Without `reads_them`, it only asks whether their objects exist.
-pub(crate) fn check_layers(writer: &Writer, reads_them: bool) -> Result<(), StoreError> {
+pub(crate) fn check_layers(writer: &LeaderWriter, reads_them: bool) -> Result<(), StoreError> {
     let bucket = &writer.replicated_state.bucket;
     let pages = writer.last_checkpoint.lock().as_ref().map(LastCheckpoint::pages).unwrap_or_default();
     for piece in pages.iter().flat_map(Page::pieces) {
@@ -82,22 +82,22 @@ pub(crate) fn check_layers(writer: &Writer, reads_them: bool) -> Result<(), Stor
 
 /// A checkpoint that is retained.
 #[derive(Debug, Clone)]
-pub struct Finished {
-    pub at: Position,
+pub struct FinishedCheckpoint {
+    pub at: FramePosition,
     /// The confirmed list of checkpoints.
-    pub checkpoints: Vec<Retained>,
+    pub checkpoints: Vec<RetainedCheckpoint>,
     /// The size of all files.
     pub live_bytes: u64,
 }
 
-impl Checkpoint {
+impl CheckpointRun {
     /// Takes the cut. After `Busy` the leader can go on, and try again later. So it can after `Damaged`, which means that the
     /// bucket lacks the last checkpoint.
-    pub fn begin(writer: &Writer) -> Result<Self, StoreError> {
+    pub fn begin(writer: &LeaderWriter) -> Result<Self, StoreError> {
         let replicated_state = &writer.replicated_state;
         let manifests = replicated_state.bucket.manifests()?;
         // Going on would delete the objects of a history that this journal does not lead to.
-        writer.halt_if_behind(&Evidence::of_checkpoint(manifests.last().copied()))?;
+        writer.halt_if_behind(&JournalEvidence::of_checkpoint(manifests.last().copied()))?;
         check_last_checkpoint(replicated_state, &manifests)?;
         let mut last = writer.last_checkpoint.lock();
         if last.is_none() && replicated_state.format() >= PAGED {
@@ -110,10 +110,10 @@ impl Checkpoint {
         if let Some(last) = last.as_mut().filter(|last| last.pages().iter().any(|page| page.is_in_any(&faulty))) {
             last.forget_layers();
         }
-        let cut_before = if is_in(Bug::ManifestBeforeStored) { writer.last_cut() } else { Position::default() };
+        let cut_before = if is_in(Bug::ManifestBeforeStored) { writer.last_cut() } else { FramePosition::default() };
         let mut floor = ObjectName::default();
         let mut wall_ms = 0;
-        let at_cut = &mut |state: &mut State| {
+        let at_cut = &mut |state: &mut LockedState| {
             state.queue.push(None);
             floor = writer.floor();
             wall_ms = state.queue.time_of_next(replicated_state.now().wall_ms);
@@ -128,7 +128,7 @@ impl Checkpoint {
     }
 
     /// Uploads the next objects, or finishes the checkpoint. After `Busy` the step can be repeated.
-    pub fn step(&mut self, writer: &Writer) -> Result<Option<Finished>, StoreError> {
+    pub fn step(&mut self, writer: &LeaderWriter) -> Result<Option<FinishedCheckpoint>, StoreError> {
         writer.check()?;
         if !self.cut.objects.is_empty() {
             return self.upload_objects(writer).map(|()| None);
@@ -142,7 +142,7 @@ impl Checkpoint {
         }
     }
 
-    fn upload_objects(&mut self, writer: &Writer) -> Result<(), StoreError> {
+    fn upload_objects(&mut self, writer: &LeaderWriter) -> Result<(), StoreError> {
         if is_in(Bug::CutHoldsNothing) {
             self.forget_removed(writer);
         }
@@ -163,7 +163,7 @@ impl Checkpoint {
         outcome
     }
 
-    fn forget_removed(&mut self, writer: &Writer) {
+    fn forget_removed(&mut self, writer: &LeaderWriter) {
         let state = writer.replicated_state.state.lock();
         let files = &self.cut.manifest.files;
         let exists = |part: &Part| {
@@ -177,13 +177,13 @@ impl Checkpoint {
         self.cut.objects.len()
     }
 
-    fn record(&mut self, writer: &Writer, file: Option<usize>, piece: Piece) -> Result<(), StoreError> {
+    fn record(&mut self, writer: &LeaderWriter, file: Option<usize>, piece: Piece) -> Result<(), StoreError> {
         self.cut.manifest.put(file, piece);
         self.send(writer, file, piece.range(), |file, used| Entry::Stored { file, used, piece })
     }
 
     /// Uploads the next pages of pieces, and returns whether any were left.
-    fn page_pieces(&mut self, writer: &Writer) -> Result<bool, StoreError> {
+    fn page_pieces(&mut self, writer: &LeaderWriter) -> Result<bool, StoreError> {
         let Cut { manifest, sealed, faulty, .. } = &mut self.cut;
         let find = || {
             due_runs(&manifest.files, &|file| sealed.contains(&file.number), faulty, writer.replicated_state.sizes())
@@ -202,7 +202,7 @@ impl Checkpoint {
     /// Tells all brokers where a range of the manifest's file is. What was truncated since the cut must not come back.
     fn send(
         &self,
-        writer: &Writer,
+        writer: &LeaderWriter,
         file: Option<usize>,
         range: Range<u64>,
         entry: impl FnOnce(FileNumber, Range<u64>) -> Entry,
@@ -214,13 +214,13 @@ impl Checkpoint {
         if used.is_empty() { Ok(()) } else { state.send(entry(listed.number, used)).map_err(unreadable) }
     }
 
-    fn finish(&mut self, writer: &Writer) -> Result<Finished, StoreError> {
+    fn finish(&mut self, writer: &LeaderWriter) -> Result<FinishedCheckpoint, StoreError> {
         if !(is_in(Bug::ManifestBeforeStored) && writer.last_cut() != self.cut_before) {
             writer.confirm()?;
         }
         let replicated_state = &writer.replicated_state;
         let at = writer.last_cut();
-        let own = Retained { at, wall_ms: self.wall_ms, floor: self.floor, is_root: false };
+        let own = RetainedCheckpoint { at, wall_ms: self.wall_ms, floor: self.floor, is_root: false };
         let manifest = &mut self.cut.manifest;
         if manifest.checkpoints.last() != Some(&own) {
             writer.save_deletions()?;
@@ -246,10 +246,10 @@ impl Checkpoint {
         *writer.last_checkpoint.lock() = self.layer.take().zip(self.cut.meta_layer.take()).map(last);
         writer.confirm()?;
         replicated_state.bucket.faulty.end_checkpoint(replicated_state.now().mono_ms);
-        Ok(Finished { at, checkpoints, live_bytes: manifest.live_bytes() })
+        Ok(FinishedCheckpoint { at, checkpoints, live_bytes: manifest.live_bytes() })
     }
 
-    fn upload_layer(&mut self, writer: &Writer) -> Result<(), StoreError> {
+    fn upload_layer(&mut self, writer: &LeaderWriter) -> Result<(), StoreError> {
         let Cut { manifest, meta_layer, .. } = &mut self.cut;
         manifest.meta_layers.pages = meta_layer.iter().flat_map(NewLayer::pages).collect();
         let layer = match self.layer.take() {
@@ -264,20 +264,20 @@ impl Checkpoint {
     }
 }
 
-fn layer_of(writer: &Writer, manifest: &Manifest) -> io::Result<NewLayer> {
+fn layer_of(writer: &LeaderWriter, manifest: &Manifest) -> io::Result<NewLayer> {
     let no_layers = Layers::default();
     let last = writer.last_checkpoint.lock();
     let before = last.as_ref().map_or(&no_layers, |last| &last.layers);
     NewLayer::above(before, &|visit| manifest.each_record(visit), &writer.replicated_state)
 }
 
-fn put_object(writer: &Writer, bytes: &Bytes) -> Result<ObjectName, Unavailable> {
+fn put_object(writer: &LeaderWriter, bytes: &Bytes) -> Result<ObjectName, Unavailable> {
     let name = writer.open_name().name;
     writer.replicated_state.upload(&name, bytes).map(|()| name)
 }
 
 /// A checkpoint builds on the objects of the last one, and is worthless in a bucket that lacks them.
-fn check_last_checkpoint(replicated_state: &ReplicatedState, manifests: &[Position]) -> Result<(), StoreError> {
+fn check_last_checkpoint(replicated_state: &ReplicatedState, manifests: &[FramePosition]) -> Result<(), StoreError> {
     if replicated_state.last_checkpoint_at().is_none_or(|at| manifests.contains(&at)) || is_in(Bug::BucketTakenOnTrust)
     {
         return Ok(());

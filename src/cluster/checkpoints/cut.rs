@@ -13,21 +13,21 @@ use oncelog_store::StoreError;
 use oncelog_store::disk::File;
 use oncelog_store::names::META;
 
-use crate::Sizes;
+use crate::ClusterSizes;
 use crate::cache::chunks::{Local, as_usize};
 use crate::checkpoints::layers::{Key, Layers, NewLayer, Visit};
-use crate::checkpoints::lifetime::Lifetime;
+use crate::checkpoints::lifetime::RecordLifetime;
 use crate::checkpoints::manifest::{ListedFile, Manifest};
 use crate::checkpoints::packing::{
     are_close, into_objects_by, is_merged_later, new_ranges, next_to_purge, pack, sparse_objects,
 };
 use crate::journal::format::{FileNumber, ObjectName, PAGED, Piece};
-use crate::journal::writer::Writer;
+use crate::journal::writer::LeaderWriter;
 use crate::services::bucket::{Bucket, PAGES_AT_ONCE};
 use crate::state::directory::Sealing;
 use crate::state::file::read_held;
-use crate::state::replicated_state::{ReplicatedState, State};
-use crate::state::spans::{Span, Spans, intersection, length};
+use crate::state::replicated_state::{LockedState, ReplicatedState};
+use crate::state::spans::{ByteSpan, ByteSpans, intersection, length};
 
 /// A range of a file that becomes a piece.
 pub(crate) struct Part {
@@ -38,14 +38,14 @@ pub(crate) struct Part {
 }
 
 pub(crate) enum Origin {
-    Held(Spans<Local>),
+    Held(ByteSpans<Local>),
     /// An object that is partly unused, or faulty.
     Piece(Piece),
 }
 
 impl Part {
     /// Saves a download. The cache has the bytes of the cut only as far as the file is intact.
-    fn held_if_cached(self, state: &State, manifest: &Manifest) -> Self {
+    fn held_if_cached(self, state: &LockedState, manifest: &Manifest) -> Self {
         let replicated = self.file.and_then(|file| state.directory.file(manifest.files.get(file)?.number));
         match replicated.map(|replicated| replicated.content.lock()) {
             Some(content) if self.range.end <= content.intact && content.local.covers(&self.range) => {
@@ -60,7 +60,7 @@ impl Part {
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Kind {
     is_merged_later: bool,
-    lifetime: Lifetime,
+    lifetime: RecordLifetime,
     /// For a moved part with a limited lifetime: the time of its file's last append, in intervals between purges.
     generation: i64,
 }
@@ -88,13 +88,13 @@ impl Moved {
         }
         // The cache may have the last copy, so every byte of it counts.
         let mut parts = Vec::new();
-        let mut held = Spans::default();
+        let mut held = ByteSpans::default();
         if let Some(replicated) = manifest.files.get(file).and_then(|listed| state.directory.file(listed.number))
             && !is_in(Bug::CachedBytesNotSaved)
         {
             let content = replicated.content.lock();
             let intact = intersection(&range, &(0..content.intact));
-            let mut uncached = Spans::default();
+            let mut uncached = ByteSpans::default();
             content.local.gaps(&intact).into_iter().for_each(|gap| uncached.put(gap, ()));
             for cached in uncached.gaps(&intact) {
                 let step = replicated_state.sizes().object_bytes;
@@ -133,8 +133,8 @@ pub(crate) struct Cut {
 /// What a cut needs of a leader.
 pub(crate) struct Leading<'a> {
     /// Runs under the lock of the state.
-    pub(crate) at_cut: &'a mut dyn FnMut(&mut State),
-    pub(crate) writer: &'a Writer,
+    pub(crate) at_cut: &'a mut dyn FnMut(&mut LockedState),
+    pub(crate) writer: &'a LeaderWriter,
     pub(crate) meta_layers: &'a Layers,
     pub(crate) faulty: SortedSet<ObjectName>,
 }
@@ -193,18 +193,18 @@ impl Cut {
         self.manifest.files.get(part.file?)
     }
 
-    fn kind_of_new(&self, part: &Part, writer: Option<&Writer>, sizes: &Sizes) -> Kind {
+    fn kind_of_new(&self, part: &Part, writer: Option<&LeaderWriter>, sizes: &ClusterSizes) -> Kind {
         let Some((writer, file)) = writer.zip(self.file_of(part)) else { return Kind::default() };
         let lifetime = writer.lifetime_at(&file.path);
         Kind { is_merged_later: is_merged_later(&part.range, sizes), lifetime, generation: 0 }
     }
 
-    fn kind_of_moved(&self, part: &Part, writer: Option<&Writer>) -> Kind {
+    fn kind_of_moved(&self, part: &Part, writer: Option<&LeaderWriter>) -> Kind {
         let Some((writer, file)) = writer.zip(self.file_of(part)) else { return Kind::default() };
         let lifetime = writer.lifetime_at(&file.path);
         let generation = match lifetime {
-            Lifetime::Limited(_) => file.modified_ms / (writer.replicated_state.limits().history_ms / 2).max(1),
-            Lifetime::Unknown | Lifetime::Endless => 0,
+            RecordLifetime::Limited(_) => file.modified_ms / (writer.replicated_state.limits().history_ms / 2).max(1),
+            RecordLifetime::Unknown | RecordLifetime::Endless => 0,
         };
         Kind { is_merged_later: false, lifetime, generation }
     }
@@ -213,7 +213,7 @@ impl Cut {
     fn moved_parts(
         &self,
         replicated_state: &ReplicatedState,
-        writer: Option<&Writer>,
+        writer: Option<&LeaderWriter>,
     ) -> Result<Vec<Part>, StoreError> {
         let bucket = &replicated_state.bucket;
         let files = &self.manifest.files;
@@ -265,11 +265,11 @@ struct Files {
     manifest: Manifest,
     parts: Vec<Part>,
     /// The files that the manifest holds itself, each with its index there, its length and its bytes.
-    small: Vec<(usize, u64, Spans<Local>)>,
+    small: Vec<(usize, u64, ByteSpans<Local>)>,
     sealed: SortedSet<FileNumber>,
 }
 
-fn list_files(state: &State, sizes: &Sizes) -> Files {
+fn list_files(state: &LockedState, sizes: &ClusterSizes) -> Files {
     let directory = &state.directory;
     let mut files = Vec::new();
     let mut parts = Vec::new();
@@ -352,7 +352,7 @@ pub(crate) fn copy_meta(replicated_state: &ReplicatedState) -> io::Result<Vec<Ve
     let mut objects = Vec::new();
     MetaFile::open(replicated_state)?.each_range(replicated_state.sizes().meta_object_bytes, &mut |start, bytes| {
         let range = start..start + bytes.len() as u64;
-        let mut held = Spans::default();
+        let mut held = ByteSpans::default();
         held.put(range.clone(), Local::Chunk(replicated_state.cache.chunk(start, &[IoSlice::new(bytes)])?));
         objects.push(vec![Part { file: None, range, from: Origin::Held(held) }]);
         Ok(())
@@ -380,7 +380,7 @@ fn pieces_in(
     bucket: &Bucket,
 ) -> Result<Vec<Moved>, StoreError> {
     let mut found = Vec::new();
-    let mut keep = |file, Span { range, value }: Span<Piece>| {
+    let mut keep = |file, ByteSpan { range, value }: ByteSpan<Piece>| {
         if objects.contains(&value.object) {
             found.push(Moved { file, range, piece: Some(value) });
         }

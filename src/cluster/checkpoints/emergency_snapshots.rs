@@ -7,8 +7,8 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
 use crate::journal::evidence::BEHIND;
-use crate::journal::format::Retained;
-use crate::services::backend::{Position, SharedJournal, Unavailable};
+use crate::journal::format::RetainedCheckpoint;
+use crate::services::backend::{FramePosition, SharedJournal, Unavailable};
 use crate::services::bucket::Bucket;
 use crate::state::notes::Term;
 
@@ -42,10 +42,10 @@ impl RescueFate {
 /// How the cluster has come to a checkpoint.
 pub(crate) struct Lineage<'a> {
     /// The retained checkpoints, which end with that one.
-    pub(crate) checkpoints: &'a [Retained],
+    pub(crate) checkpoints: &'a [RetainedCheckpoint],
     pub(crate) terms: &'a [Term],
     /// All that the bucket has. It has those that have left the history until the needless rescues are deleted.
-    pub(crate) manifests: &'a [Position],
+    pub(crate) manifests: &'a [FramePosition],
 }
 
 impl Lineage<'_> {
@@ -53,8 +53,8 @@ impl Lineage<'_> {
     pub(crate) fn fate_of(
         &self,
         bucket: &Bucket,
-        rescue: Position,
-        is_in_journal: &mut dyn FnMut(Position) -> Result<bool, Unavailable>,
+        rescue: FramePosition,
+        is_in_journal: &mut dyn FnMut(FramePosition) -> Result<bool, Unavailable>,
     ) -> Result<RescueFate, StoreError> {
         let of_checkpoints = self.checkpoints.iter().map(|checkpoint| Term::ending_with(checkpoint.at));
         let is_included = of_checkpoints.chain(self.terms.iter().copied()).any(|term| term.includes(rescue));
@@ -68,7 +68,7 @@ impl Lineage<'_> {
         Ok(if self.has_dropped_root_after(bucket, rescue)? { RescueFate::Needless } else { RescueFate::Waiting })
     }
 
-    fn has_dropped_root_after(&self, bucket: &Bucket, rescue: Position) -> Result<bool, StoreError> {
+    fn has_dropped_root_after(&self, bucket: &Bucket, rescue: FramePosition) -> Result<bool, StoreError> {
         let newest = self.checkpoints.last().map_or(0, |newest| newest.at.number);
         // A root begins the first lap.
         for at in self.manifests.iter().filter(|at| at.lap == 0 && (rescue.number..newest).contains(&at.number)) {

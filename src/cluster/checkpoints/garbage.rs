@@ -16,24 +16,24 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::StoreError;
 
-use crate::checkpoints::checkpoint::{Finished, check_layers};
+use crate::checkpoints::checkpoint::{FinishedCheckpoint, check_layers};
 use crate::checkpoints::emergency_snapshots::{Lineage, RescueFate};
 use crate::checkpoints::history::{age_of_oldest, time_since};
 use crate::checkpoints::named::Named;
 use crate::checkpoints::packing::{NameRanges, Usage};
 use crate::checkpoints::tails::TailName;
-use crate::journal::evidence::Evidence;
-use crate::journal::format::{ObjectName, PiecePage, Retained};
-use crate::journal::writer::Writer;
-use crate::services::backend::Position;
+use crate::journal::evidence::JournalEvidence;
+use crate::journal::format::{ObjectName, PiecePage, RetainedCheckpoint};
+use crate::journal::writer::LeaderWriter;
+use crate::services::backend::FramePosition;
 use crate::services::bucket::{Bucket, PAGES_AT_ONCE};
 use crate::state::notes::PurgeNote;
-use crate::state::spans::{Span, length};
+use crate::state::spans::{ByteSpan, length};
 
 const FULL_COLLECTION_MS: i64 = 86_400_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Collected {
+pub struct CollectedGarbage {
     pub deleted_objects: usize,
     /// The size of the objects that are left.
     pub stored_bytes: u64,
@@ -66,11 +66,11 @@ enum Stage {
     /// The window takes in the objects from this name on.
     Listing(ObjectName),
     /// The pages that may name objects of the window. Afterwards the listing goes on, unless it has ended.
-    Reading { pages: Vec<Span<Arc<PiecePage>>>, next: Option<ObjectName> },
+    Reading { pages: Vec<ByteSpan<Arc<PiecePage>>>, next: Option<ObjectName> },
 }
 
 /// A collection under way. A leader runs one at a time, and may take checkpoints between its steps.
-pub struct Collection {
+pub struct GarbageCollection {
     /// What is known once it has ended.
     own: LastCollection,
     /// The total has the objects below this name already.
@@ -79,12 +79,12 @@ pub struct Collection {
     stage: Stage,
     /// The listed objects below the floor.
     window: SortedMap<ObjectName, Usage>,
-    collected: Collected,
+    collected: CollectedGarbage,
 }
 
-impl Collection {
+impl GarbageCollection {
     /// Deletes all but the objects with pieces and pages. If a manifest cannot be read, nothing is deleted.
-    pub fn begin(writer: &Writer, finished: &Finished) -> Result<Self, StoreError> {
+    pub fn begin(writer: &LeaderWriter, finished: &FinishedCheckpoint) -> Result<Self, StoreError> {
         let bucket = &writer.replicated_state.bucket;
         let (Some(oldest), Some(newest)) = (finished.checkpoints.first(), finished.checkpoints.last()) else {
             return Err(StoreError::broken_invariant(&"a checkpoint does not list itself"));
@@ -105,7 +105,7 @@ impl Collection {
         let history_ms = writer.replicated_state.limits().history_ms;
         let mut age_ms = age_of_oldest(&finished.checkpoints, history_ms);
         age_ms += writer.replicated_state.now().wall_ms.saturating_sub(newest.wall_ms).max(0);
-        let is_source = |it: &&Retained| it.at == oldest.at || it.is_root && !is_in(Bug::RootsCollected);
+        let is_source = |it: &&RetainedCheckpoint| it.at == oldest.at || it.is_root && !is_in(Bug::RootsCollected);
         for checkpoint in finished.checkpoints.iter().filter(is_source) {
             let manifest = bucket.manifest(checkpoint.at)?;
             named.add(&manifest);
@@ -141,7 +141,7 @@ impl Collection {
     }
 
     /// Returns the outcome after the last step. After `Busy` the step can be repeated.
-    pub fn step(&mut self, writer: &Writer) -> Result<Option<Collected>, StoreError> {
+    pub fn step(&mut self, writer: &LeaderWriter) -> Result<Option<CollectedGarbage>, StoreError> {
         let bucket = &writer.replicated_state.bucket;
         match &mut self.stage {
             Stage::Listing(from) => {
@@ -176,7 +176,7 @@ impl Collection {
         self.stage = match listed.next {
             Some(next) if self.window.len() < bucket.sizes.window_objects => Stage::Listing(next),
             next => {
-                let may_name = |span: &&Span<Arc<PiecePage>>| {
+                let may_name = |span: &&ByteSpan<Arc<PiecePage>>| {
                     self.window.range(span.value.objects.clone()).next().is_some() && !is_in(Bug::PagedPiecesCollected)
                 };
                 Stage::Reading { pages: self.own.named.piece_pages.iter().filter(may_name).cloned().collect(), next }
@@ -185,7 +185,7 @@ impl Collection {
         Ok(())
     }
 
-    fn delete(&mut self, writer: &Writer) -> Result<(), StoreError> {
+    fn delete(&mut self, writer: &LeaderWriter) -> Result<(), StoreError> {
         let bucket = &writer.replicated_state.bucket;
         let copies = &self.own.named.copies;
         for (name, copy) in self.window.keys().filter_map(|name| Some((name, copies.get(name)?))) {
@@ -205,15 +205,19 @@ impl Collection {
         Ok(())
     }
 
-    fn end(&mut self, writer: &Writer) -> Collected {
+    fn end(&mut self, writer: &LeaderWriter) -> CollectedGarbage {
         let named = std::mem::take(&mut self.own.named);
         *writer.last_collection.lock() = Some(LastCollection { named, ..self.own });
-        Collected { stored_bytes: self.collected.stored_bytes + self.own.total.bytes, ..self.collected }
+        CollectedGarbage { stored_bytes: self.collected.stored_bytes + self.own.total.bytes, ..self.collected }
     }
 }
 
 /// The manifests go before their objects, so that every one that is there has them. Counts the tails.
-fn delete_manifests(writer: &Writer, finished: &Finished, named: &mut Named) -> Result<Collected, StoreError> {
+fn delete_manifests(
+    writer: &LeaderWriter,
+    finished: &FinishedCheckpoint,
+    named: &mut Named,
+) -> Result<CollectedGarbage, StoreError> {
     let bucket = &writer.replicated_state.bucket;
     let newest = finished.at.number;
     let retained: SortedSet<i64> = finished.checkpoints.iter().map(|checkpoint| checkpoint.at.number).collect();
@@ -231,21 +235,21 @@ fn delete_manifests(writer: &Writer, finished: &Finished, named: &mut Named) -> 
     signs.pop();
     bucket.delete_signs(&signs)?;
     let stored_bytes = tails.iter().map(|(_, bytes)| bytes).sum();
-    Ok(Collected { deleted_objects: old_tails.len(), stored_bytes, ..Collected::default() })
+    Ok(CollectedGarbage { deleted_objects: old_tails.len(), stored_bytes, ..CollectedGarbage::default() })
 }
 
 /// Deletes the needless rescues, and adds what the others name.
 fn delete_rescues(
-    writer: &Writer,
-    finished: &Finished,
-    manifests: &[Position],
+    writer: &LeaderWriter,
+    finished: &FinishedCheckpoint,
+    manifests: &[FramePosition],
     named: &mut Named,
 ) -> Result<(), StoreError> {
     let bucket = &writer.replicated_state.bucket;
-    let is_passed = |at: &Position| at.number <= finished.at.number || is_in(Bug::LatestRescueCollected);
-    let (passed, later): (Vec<Position>, Vec<Position>) = bucket.rescues()?.into_iter().partition(is_passed);
+    let is_passed = |at: &FramePosition| at.number <= finished.at.number || is_in(Bug::LatestRescueCollected);
+    let (passed, later): (Vec<FramePosition>, Vec<FramePosition>) = bucket.rescues()?.into_iter().partition(is_passed);
     // A deposed leader may have uploaded one since the claim.
-    writer.halt_if_behind(&Evidence::of_rescues(later))?;
+    writer.halt_if_behind(&JournalEvidence::of_rescues(later))?;
     let terms = writer.replicated_state.state.lock().directory.terms();
     let lineage = Lineage { checkpoints: &finished.checkpoints, terms: &terms, manifests };
     let mut needless = Vec::new();
@@ -277,14 +281,14 @@ fn delete_rescues(
 /// Counts the pieces of the next pages. A page that is lost may be put back, so it keeps all objects that it could name.
 fn read_next_pages(
     bucket: &Bucket,
-    pages: &mut Vec<Span<Arc<PiecePage>>>,
+    pages: &mut Vec<ByteSpan<Arc<PiecePage>>>,
     window: &mut SortedMap<ObjectName, Usage>,
 ) -> Result<(), StoreError> {
     let next = pages.split_off(pages.len().saturating_sub(PAGES_AT_ONCE));
     let mut outcome = Ok(());
     for (pieces, page) in bucket.read_pages(&next).into_iter().zip(next) {
         match pieces {
-            Ok(pieces) => pieces.iter().for_each(|Span { range, value }| {
+            Ok(pieces) => pieces.iter().for_each(|ByteSpan { range, value }| {
                 if let Some(usage) = window.get_mut(&value.object) {
                     usage.add(length(range), value);
                 }

@@ -5,9 +5,9 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
 use crate::checkpoints::tails::Reaches;
-use crate::journal::format::Retained;
+use crate::journal::format::RetainedCheckpoint;
 use crate::restore::LEAP;
-use crate::services::backend::Position;
+use crate::services::backend::FramePosition;
 use crate::services::bucket::Bucket;
 
 /// All checkpoints of this last period are retained, and the first of each earlier one within the history.
@@ -26,13 +26,13 @@ fn step_ms(from_wall_ms: i64, to_wall_ms: i64, history_ms: i64) -> i64 {
 }
 
 /// The time from the first to the last checkpoint of a list, on the history's clock.
-pub(crate) fn age_of_oldest(list: &[Retained], history_ms: i64) -> i64 {
+pub(crate) fn age_of_oldest(list: &[RetainedCheckpoint], history_ms: i64) -> i64 {
     list.iter().zip(list.iter().skip(1)).map(|(one, next)| step_ms(one.wall_ms, next.wall_ms, history_ms)).sum()
 }
 
 /// The time from `wall_ms`, or from a later restore, to the last checkpoint of a list. It is on the history's clock as far as the
 /// list goes back.
-pub(crate) fn time_since(wall_ms: i64, mut list: &[Retained], history_ms: i64) -> i64 {
+pub(crate) fn time_since(wall_ms: i64, mut list: &[RetainedCheckpoint], history_ms: i64) -> i64 {
     let mut passed_ms = 0;
     while let Some(last) = list.split_off_last().filter(|last| last.wall_ms > wall_ms && !last.is_root) {
         passed_ms += match list.last() {
@@ -45,7 +45,7 @@ pub(crate) fn time_since(wall_ms: i64, mut list: &[Retained], history_ms: i64) -
 
 /// Thins out a list that ends with the newest checkpoint. The newest two stay, and a root until all before it have left.
 /// The state that a restore has replaced stays for the whole history, and so does that before a deletion.
-pub(crate) fn retain(list: &mut Vec<Retained>, history_ms: i64, tails: &Reaches) {
+pub(crate) fn retain(list: &mut Vec<RetainedCheckpoint>, history_ms: i64, tails: &Reaches) {
     if history_ms == KEEP_ALL {
         return;
     }
@@ -55,7 +55,7 @@ pub(crate) fn retain(list: &mut Vec<Retained>, history_ms: i64, tails: &Reaches)
         age_ms = age_ms.saturating_add(step_ms(checkpoint.wall_ms, next.wall_ms, history_ms));
         *own_ms = age_ms;
     }
-    let has_young_tail = |(checkpoint, age_ms): &(&Retained, &i64)| {
+    let has_young_tail = |(checkpoint, age_ms): &(&RetainedCheckpoint, &i64)| {
         let length_ms = |reach: &i64| step_ms(checkpoint.wall_ms, *reach, history_ms);
         tails.get(&checkpoint.at.number).is_some_and(|reach| **age_ms - length_ms(reach) <= history_ms)
     };
@@ -84,23 +84,23 @@ pub(crate) fn retain(list: &mut Vec<Retained>, history_ms: i64, tails: &Reaches)
 /// checkpoint stays in the list, because it may be a root.
 pub(crate) fn read_history(
     bucket: &Bucket,
-    last: Retained,
-    manifests: &[Position],
-) -> Result<Vec<Retained>, StoreError> {
+    last: RetainedCheckpoint,
+    manifests: &[FramePosition],
+) -> Result<Vec<RetainedCheckpoint>, StoreError> {
     let before = manifests.iter().rfind(|at| at.number < last.at.number);
     let mut unreadable = None;
     for at in [last.at].iter().chain(before) {
         match bucket.manifest(*at) {
             Ok(manifest) if *at == last.at => return Ok(manifest.checkpoints),
             Ok(manifest) => {
-                let stays = |it: &Retained| it.is_root || manifests.binary_search(&it.at).is_ok();
+                let stays = |it: &RetainedCheckpoint| it.is_root || manifests.binary_search(&it.at).is_ok();
                 // If the root of a restore between the two is lost too, this one keeps garbage collection from its objects.
                 let is_root = last.is_root || last.at.number - at.number >= LEAP;
                 return Ok(manifest
                     .checkpoints
                     .into_iter()
                     .filter(stays)
-                    .chain([Retained { is_root, ..last }])
+                    .chain([RetainedCheckpoint { is_root, ..last }])
                     .collect());
             }
             Err(StoreError::Damaged(damage)) if damage.is_failed_read() => unreadable = Some(damage),

@@ -9,19 +9,19 @@ use std::sync::Arc;
 use oncelog_engine::SortedSet;
 use oncelog_store::StoreError;
 
-use crate::journal::format::{ObjectName, Piece, PiecePage, Place};
+use crate::journal::format::{BucketPlace, ObjectName, Piece, PiecePage};
 use crate::services::bucket::faulty::WHOLE;
 use crate::services::bucket::{Bucket, PAGES_AT_ONCE};
 use crate::state::replicated_state::ReplicatedState;
-use crate::state::spans::{Span, Spans};
+use crate::state::spans::{ByteSpan, ByteSpans};
 
 /// One step asks for this many objects that were not listed.
 const CONFIRMED_AT_ONCE: usize = 8;
 
-pub struct Inventory {
+pub struct ObjectInventory {
     /// The objects of the pieces that are in no page, and those of the pages.
     named: SortedSet<ObjectName>,
-    pages: Vec<Span<Arc<PiecePage>>>,
+    pages: Vec<ByteSpan<Arc<PiecePage>>>,
     /// The names that the window has passed, and its objects.
     names: Range<ObjectName>,
     listed: SortedSet<ObjectName>,
@@ -32,24 +32,24 @@ pub struct Inventory {
 enum Stage {
     Listing,
     /// The pages that may name objects of the window.
-    Reading(Vec<Span<Arc<PiecePage>>>),
+    Reading(Vec<ByteSpan<Arc<PiecePage>>>),
     Done,
 }
 
-impl Inventory {
+impl ObjectInventory {
     pub fn begin(replicated_state: &ReplicatedState) -> Self {
         Self::of(&replicated_state.places())
     }
 
-    pub(crate) fn of(files: &[Arc<Spans<Place>>]) -> Self {
+    pub(crate) fn of(files: &[Arc<ByteSpans<BucketPlace>>]) -> Self {
         let mut named = SortedSet::new();
         let mut pages = Vec::new();
-        for Span { range, value } in files.iter().flat_map(|pieces| pieces.all()) {
+        for ByteSpan { range, value } in files.iter().flat_map(|pieces| pieces.all()) {
             match value {
-                Place::Piece(piece) => named.extend([piece.object]),
-                Place::Page(page) => {
+                BucketPlace::Piece(piece) => named.extend([piece.object]),
+                BucketPlace::Page(page) => {
                     named.extend([page.page.piece.object, page.page.copy]);
-                    pages.push(Span { range: range.clone(), value: Arc::clone(page) });
+                    pages.push(ByteSpan { range: range.clone(), value: Arc::clone(page) });
                 }
             }
         }
@@ -86,7 +86,7 @@ impl Inventory {
             Stage::Listing => return self.list(bucket),
             Stage::Reading(pages) if !pages.is_empty() => {
                 let rest = pages.len().saturating_sub(PAGES_AT_ONCE);
-                let mut visit = |span: Span<Piece>| {
+                let mut visit = |span: ByteSpan<Piece>| {
                     if !self.listed.contains(&span.value.object) {
                         self.unlisted.insert(span.value.object);
                     }
@@ -113,7 +113,7 @@ impl Inventory {
             return Ok(());
         }
         self.unlisted.extend(self.named.range(self.names.clone()).filter(|name| !self.listed.contains(*name)).copied());
-        let overlaps = |span: &&Span<Arc<PiecePage>>| {
+        let overlaps = |span: &&ByteSpan<Arc<PiecePage>>| {
             *span.value.objects.start() < self.names.end && self.names.start <= *span.value.objects.end()
         };
         self.stage = Stage::Reading(self.pages.iter().filter(overlaps).cloned().collect());

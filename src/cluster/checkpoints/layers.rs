@@ -9,7 +9,7 @@ use std::hash::{DefaultHasher, Hasher};
 use std::io::{self, IoSlice};
 
 use oncelog_engine::SortedMap;
-use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::fields::{RowReader, RowWriter};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
@@ -41,7 +41,7 @@ pub(crate) type Visit<'a> = &'a mut dyn FnMut(Key, &[u8]) -> io::Result<()>;
 pub(crate) type Records<'a> = &'a dyn Fn(Visit<'_>) -> io::Result<()>;
 
 /// A record without a value is a removal.
-pub(crate) fn encode_record(key: &Key, value: Option<&[u8]>, out: &mut Writer) {
+pub(crate) fn encode_record(key: &Key, value: Option<&[u8]>, out: &mut RowWriter) {
     match key {
         Key::Block(position) => out.u8(0).u64(*position),
         Key::Checkpoint(number) => out.u8(1).i64(*number),
@@ -57,7 +57,7 @@ pub(crate) fn encode_record(key: &Key, value: Option<&[u8]>, out: &mut Writer) {
 type Record<'a> = (Key, Option<&'a [u8]>);
 
 pub(crate) fn decode_records(bytes: &[u8]) -> Option<Vec<Record<'_>>> {
-    let mut from = Reader::versioned(bytes, PAGED)?;
+    let mut from = RowReader::versioned(bytes, PAGED)?;
     let mut records = Vec::new();
     while !from.is_empty() {
         let key = match from.u8()? {
@@ -155,7 +155,7 @@ impl NewLayer {
         let below = before.plan(records, seed)?;
         let top = below.layers.len();
         let mut pages =
-            PageWriter { replicated_state, page: Writer::versioned(PAGED), bytes: 0, held: VecDeque::new() };
+            PageWriter { replicated_state, page: RowWriter::versioned(PAGED), bytes: 0, held: VecDeque::new() };
         records(&mut |key, value| match below.records.get(&key) {
             Some(summary) if summary.layer < top => Ok(()),
             Some(summary) if summary.digest == Some(digest(seed, value)) => pages.add(&key, Some(value)),
@@ -199,7 +199,7 @@ impl NewLayer {
 
 struct PageWriter<'a> {
     replicated_state: &'a ReplicatedState,
-    page: Writer,
+    page: RowWriter,
     bytes: u64,
     held: VecDeque<(Local, u64)>,
 }
@@ -217,7 +217,7 @@ impl PageWriter<'_> {
 
     fn end_page(&mut self) -> io::Result<()> {
         if std::mem::take(&mut self.bytes) > 0 {
-            let page = std::mem::replace(&mut self.page, Writer::versioned(PAGED)).finish();
+            let page = std::mem::replace(&mut self.page, RowWriter::versioned(PAGED)).finish();
             let chunk = self.replicated_state.cache.chunk(0, &[IoSlice::new(&page)])?;
             self.held.push_back((Local::Chunk(chunk), page.len() as u64));
         }

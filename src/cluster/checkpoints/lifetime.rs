@@ -2,10 +2,10 @@
 
 use oncelog_engine::catalog::LogSettings;
 
-use crate::journal::writer::Writer;
+use crate::journal::writer::LeaderWriter;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum Lifetime {
+pub enum RecordLifetime {
     /// Compaction or the size of the log ends it, or the topic is not known.
     #[default]
     Unknown,
@@ -15,9 +15,9 @@ pub enum Lifetime {
 }
 
 /// Returns the lifetime of a topic's records.
-pub type Lifetimes = Box<dyn Fn(&str) -> Option<Lifetime> + Send + Sync>;
+pub type TopicLifetimes = Box<dyn Fn(&str) -> Option<RecordLifetime> + Send + Sync>;
 
-impl Lifetime {
+impl RecordLifetime {
     pub fn of(settings: &LogSettings) -> Self {
         if settings.cleanup.compacts() || settings.retention_bytes.is_some() {
             return Self::Unknown;
@@ -29,15 +29,15 @@ impl Lifetime {
     }
 }
 
-impl Writer {
+impl LeaderWriter {
     /// Until this is called, all lifetimes are unknown.
-    pub fn learn_lifetimes(&self, lifetimes: Lifetimes) {
+    pub fn learn_lifetimes(&self, lifetimes: TopicLifetimes) {
         self.lifetimes.get_or_init(|| lifetimes);
     }
 
     /// A partition's files have paths of the form `TOPIC-INDEX/NAME`.
-    pub(crate) fn lifetime_at(&self, path: &str) -> Lifetime {
-        topic_at(path).and_then(|topic| self.lifetimes.get()?(topic)).unwrap_or(Lifetime::Unknown)
+    pub(crate) fn lifetime_at(&self, path: &str) -> RecordLifetime {
+        topic_at(path).and_then(|topic| self.lifetimes.get()?(topic)).unwrap_or(RecordLifetime::Unknown)
     }
 }
 

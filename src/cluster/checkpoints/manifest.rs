@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use oncelog_engine::SortedMap;
-use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::fields::{RowReader, RowWriter};
 use oncelog_engine::log::loss::LossNote;
 use oncelog_store::StoreError;
 use oncelog_store::names::{LOSS_NOTES, RESTORED};
@@ -17,20 +17,21 @@ use oncelog_store::restored::path_of;
 
 use crate::checkpoints::layers::{Key, Visit, decode_records, encode_record};
 use crate::journal::format::{
-    FileNumber, PAGED, Page, Piece, PiecePage, Place, Retained, decode_list, encode_retained, seal, unseal,
+    BucketPlace, FileNumber, PAGED, Page, Piece, PiecePage, RetainedCheckpoint, decode_list, encode_retained, seal,
+    unseal,
 };
-use crate::services::backend::Position;
-use crate::state::notes::Doubt;
-use crate::state::spans::{Span, Spans, length};
+use crate::services::backend::FramePosition;
+use crate::state::notes::TakeoverDoubt;
+use crate::state::spans::{ByteSpan, ByteSpans, length};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Manifest {
     pub(crate) format: u8,
     /// The retained checkpoints, which end with this one.
-    pub(crate) checkpoints: Vec<Retained>,
+    pub(crate) checkpoints: Vec<RetainedCheckpoint>,
     pub(crate) next_file: FileNumber,
     /// The copy of `meta.db`, unless it is in layers.
-    pub(crate) meta: Spans<Piece>,
+    pub(crate) meta: ByteSpans<Piece>,
     pub(crate) meta_layers: MetaLayers,
     pub(crate) dirs: Vec<String>,
     pub(crate) files: Vec<ListedFile>,
@@ -54,7 +55,7 @@ pub(crate) struct ListedFile {
     /// The bytes of a small file, which has no pieces.
     pub(crate) inline: Bytes,
     /// They leave no gap.
-    pub(crate) pieces: Arc<Spans<Place>>,
+    pub(crate) pieces: Arc<ByteSpans<BucketPlace>>,
 }
 
 /// Reads and verifies a page.
@@ -66,39 +67,39 @@ impl ListedFile {
     }
 
     /// The pieces that are in no page.
-    pub(crate) fn loose_pieces(&self) -> impl Iterator<Item = Span<Piece>> {
+    pub(crate) fn loose_pieces(&self) -> impl Iterator<Item = ByteSpan<Piece>> {
         self.pieces.all().iter().filter_map(|span| match &span.value {
-            Place::Piece(piece) => Some(Span { range: span.range.clone(), value: *piece }),
-            Place::Page(_) => None,
+            BucketPlace::Piece(piece) => Some(ByteSpan { range: span.range.clone(), value: *piece }),
+            BucketPlace::Page(_) => None,
         })
     }
 
-    pub(crate) fn piece_pages(&self) -> impl Iterator<Item = Span<Arc<PiecePage>>> {
+    pub(crate) fn piece_pages(&self) -> impl Iterator<Item = ByteSpan<Arc<PiecePage>>> {
         self.pieces.all().iter().filter_map(|span| match &span.value {
-            Place::Piece(_) => None,
-            Place::Page(page) => Some(Span { range: span.range.clone(), value: Arc::clone(page) }),
+            BucketPlace::Piece(_) => None,
+            BucketPlace::Page(page) => Some(ByteSpan { range: span.range.clone(), value: Arc::clone(page) }),
         })
     }
 
-    fn encode(&self, format: u8, out: &mut Writer) {
+    fn encode(&self, format: u8, out: &mut RowWriter) {
         out.text(&self.path).u64(self.number).i64(self.modified_ms).blob(&self.inline).count(self.pieces.all().len());
-        for Span { range, value } in self.pieces.all() {
+        for ByteSpan { range, value } in self.pieces.all() {
             match value {
-                Place::Piece(piece) if format < PAGED => piece.encode(range, out),
-                Place::Piece(piece) => piece.encode(range, out.u8(0)),
-                Place::Page(page) => page.encode(range, out.u8(1)),
+                BucketPlace::Piece(piece) if format < PAGED => piece.encode(range, out),
+                BucketPlace::Piece(piece) => piece.encode(range, out.u8(0)),
+                BucketPlace::Page(page) => page.encode(range, out.u8(1)),
             }
         }
     }
 
-    fn decode(format: u8, from: &mut Reader<'_>) -> Option<Self> {
+    fn decode(format: u8, from: &mut RowReader<'_>) -> Option<Self> {
         let path = from.text()?.to_owned();
         let number = from.u64()?;
         let modified_ms = from.i64()?;
         let inline = Bytes::copy_from_slice(from.blob()?);
-        let place = |from: &mut Reader<'_>| match if format < PAGED { 0 } else { from.u8()? } {
-            0 => Piece::decode(from).map(|(used, piece)| (used, Place::Piece(piece))),
-            1 => PiecePage::decode(from).map(|(used, page)| (used, Place::Page(page))),
+        let place = |from: &mut RowReader<'_>| match if format < PAGED { 0 } else { from.u8()? } {
+            0 => Piece::decode(from).map(|(used, piece)| (used, BucketPlace::Piece(piece))),
+            1 => PiecePage::decode(from).map(|(used, page)| (used, BucketPlace::Page(page))),
             _ => None,
         };
         let pieces = Arc::new(decode_spans(from, 0, place)?);
@@ -106,18 +107,18 @@ impl ListedFile {
     }
 }
 
-pub(crate) fn encode_pieces(pieces: &[Span<Piece>], out: &mut Writer) {
+pub(crate) fn encode_pieces(pieces: &[ByteSpan<Piece>], out: &mut RowWriter) {
     out.count(pieces.len());
     pieces.iter().for_each(|span| span.value.encode(&span.range, out));
 }
 
 /// Decodes a list of spans that begin at `start` and leave no gap.
 pub(crate) fn decode_spans<T: Clone>(
-    from: &mut Reader<'_>,
+    from: &mut RowReader<'_>,
     start: u64,
-    span: impl Fn(&mut Reader<'_>) -> Option<(Range<u64>, T)>,
-) -> Option<Spans<T>> {
-    let mut spans = Spans::default();
+    span: impl Fn(&mut RowReader<'_>) -> Option<(Range<u64>, T)>,
+) -> Option<ByteSpans<T>> {
+    let mut spans = ByteSpans::default();
     let mut reached = start;
     for (used, value) in decode_list(from, span)? {
         (std::mem::replace(&mut reached, used.end) == used.start).then_some(())?;
@@ -127,7 +128,7 @@ pub(crate) fn decode_spans<T: Clone>(
     Some(spans)
 }
 
-fn encode_pages(pages: &[Page], out: &mut Writer) {
+fn encode_pages(pages: &[Page], out: &mut RowWriter) {
     out.count(pages.len());
     pages.iter().for_each(|page| page.encode(out));
 }
@@ -135,7 +136,7 @@ fn encode_pages(pages: &[Page], out: &mut Writer) {
 /// The records of all layers so far.
 #[derive(Default)]
 struct Listing {
-    checkpoints: SortedMap<i64, Retained>,
+    checkpoints: SortedMap<i64, RetainedCheckpoint>,
     dirs: SortedMap<String, ()>,
     files: SortedMap<FileNumber, ListedFile>,
 }
@@ -143,11 +144,11 @@ struct Listing {
 impl Listing {
     fn apply(&mut self, records: &[u8]) -> Option<()> {
         for (key, value) in decode_records(records)? {
-            let value = value.map(|value| Reader::versioned(value, PAGED));
+            let value = value.map(|value| RowReader::versioned(value, PAGED));
             match (key, value) {
                 (Key::Checkpoint(number), None) => drop(self.checkpoints.remove(&number)),
                 (Key::Checkpoint(number), Some(from)) => {
-                    self.checkpoints.insert(number, Retained::decode(&mut from?)?);
+                    self.checkpoints.insert(number, RetainedCheckpoint::decode(&mut from?)?);
                 }
                 (Key::Dir(dir), None) => drop(self.dirs.remove(&dir)),
                 (Key::Dir(dir), Some(_)) => drop(self.dirs.insert(dir, ())),
@@ -166,21 +167,21 @@ impl Manifest {
     /// Passes on a record for each checkpoint, directory and file.
     pub(crate) fn each_record(&self, visit: Visit<'_>) -> io::Result<()> {
         for checkpoint in &self.checkpoints {
-            let mut value = Writer::versioned(PAGED);
+            let mut value = RowWriter::versioned(PAGED);
             checkpoint.encode(&mut value);
             visit(Key::Checkpoint(checkpoint.at.number), &value.finish())?;
         }
         self.dirs.iter().try_for_each(|dir| visit(Key::Dir(dir.clone()), &[]))?;
         self.files.iter().try_for_each(|file| {
-            let mut value = Writer::versioned(PAGED);
+            let mut value = RowWriter::versioned(PAGED);
             file.encode(PAGED, &mut value);
             visit(Key::File(file.number), &value.finish())
         })
     }
 
     /// `layers` are the pages with the [records](Self::each_record). If there are none, the manifest holds those itself.
-    pub(crate) fn encode(&self, at: Position, layers: &[Page]) -> Bytes {
-        let mut out = Writer::versioned(self.format);
+    pub(crate) fn encode(&self, at: FramePosition, layers: &[Page]) -> Bytes {
+        let mut out = RowWriter::versioned(self.format);
         if self.format < PAGED {
             encode_retained(&self.checkpoints, &mut out);
             encode_pieces(self.meta.all(), out.u64(self.next_file));
@@ -205,7 +206,7 @@ impl Manifest {
         seal(out, at)
     }
 
-    pub(crate) fn decode(bytes: &[u8], at: Position, known: u8, read: ReadPage<'_>) -> Result<Self, StoreError> {
+    pub(crate) fn decode(bytes: &[u8], at: FramePosition, known: u8, read: ReadPage<'_>) -> Result<Self, StoreError> {
         let what = || format!("the manifest of checkpoint {} in the bucket", at.number);
         let undecodable = || StoreError::damaged(format!("{} cannot be decoded", what()));
         let (mut manifest, own_records) = unseal(bytes, at, known, &what, |format, mut from| {
@@ -225,8 +226,8 @@ impl Manifest {
         if manifest.checkpoints.last().is_some_and(|own| own.at == at) { Ok(manifest) } else { Err(undecodable()) }
     }
 
-    fn decode_whole(from: &mut Reader<'_>) -> Option<Self> {
-        let checkpoints = decode_list(from, Retained::decode)?;
+    fn decode_whole(from: &mut RowReader<'_>) -> Option<Self> {
+        let checkpoints = decode_list(from, RetainedCheckpoint::decode)?;
         let next_file = from.u64()?;
         let meta = decode_spans(from, 0, Piece::decode)?;
         let dirs = decode_list(from, |from| from.text().map(str::to_owned))?;
@@ -234,7 +235,7 @@ impl Manifest {
         from.is_empty().then(|| Self { checkpoints, next_file, meta, dirs, files, ..Self::default() })
     }
 
-    fn decode_head(from: &mut Reader<'_>) -> Option<Self> {
+    fn decode_head(from: &mut RowReader<'_>) -> Option<Self> {
         let next_file = from.u64()?;
         let meta = decode_spans(from, 0, Piece::decode)?;
         let meta_layers = MetaLayers { bytes: from.u64()?, pages: decode_list(from, Page::decode)? };
@@ -245,7 +246,7 @@ impl Manifest {
     /// Adds an uploaded piece to the file with this index, or to `meta.db`.
     pub(crate) fn put(&mut self, file: Option<usize>, piece: Piece) {
         match file.and_then(|file| self.files.get_mut(file)) {
-            Some(listed) => Arc::make_mut(&mut listed.pieces).put(piece.range(), Place::Piece(piece)),
+            Some(listed) => Arc::make_mut(&mut listed.pieces).put(piece.range(), BucketPlace::Piece(piece)),
             None => self.meta.put(piece.range(), piece),
         }
     }
@@ -254,7 +255,7 @@ impl Manifest {
     /// [`oncelog_store::restored`].
     pub(crate) fn mark_restored(&mut self, note: &LossNote) {
         for dir in &mut self.dirs {
-            if let Some(fenced) = Doubt::as_fenced(dir) {
+            if let Some(fenced) = TakeoverDoubt::as_fenced(dir) {
                 *dir = fenced;
             }
         }
@@ -277,11 +278,11 @@ impl Manifest {
     }
 
     /// The pieces that are in no page, with those of `meta.db`.
-    pub(crate) fn loose_pieces(&self) -> impl Iterator<Item = Span<Piece>> {
+    pub(crate) fn loose_pieces(&self) -> impl Iterator<Item = ByteSpan<Piece>> {
         self.files.iter().flat_map(ListedFile::loose_pieces).chain(self.meta.all().iter().cloned())
     }
 
-    pub(crate) fn piece_pages(&self) -> impl Iterator<Item = Span<Arc<PiecePage>>> {
+    pub(crate) fn piece_pages(&self) -> impl Iterator<Item = ByteSpan<Arc<PiecePage>>> {
         self.files.iter().flat_map(ListedFile::piece_pages)
     }
 

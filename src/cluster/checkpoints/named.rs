@@ -7,15 +7,15 @@ use oncelog_engine::{SortedMap, SortedSet};
 
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::packing::Usage;
-use crate::journal::format::{ObjectName, PiecePage, Place};
+use crate::journal::format::{BucketPlace, ObjectName, PiecePage};
 use crate::state::notes::PurgeNote;
 use crate::state::replicated_state::ReplicatedState;
-use crate::state::spans::{Span, length};
+use crate::state::spans::{ByteSpan, length};
 
 #[derive(Default)]
 pub(crate) struct Named {
     pub(crate) of_loose_pieces: SortedMap<ObjectName, Usage>,
-    pub(crate) piece_pages: Vec<Span<Arc<PiecePage>>>,
+    pub(crate) piece_pages: Vec<ByteSpan<Arc<PiecePage>>>,
     /// Each object with pages of the manifests, and the other one that has them.
     pub(crate) copies: SortedMap<ObjectName, ObjectName>,
     /// The note of each manifest.
@@ -26,10 +26,14 @@ impl Named {
     /// Returns what the present files name.
     pub(crate) fn of_state(replicated_state: &ReplicatedState) -> Self {
         let mut named = Self::default();
-        for Span { range, value } in replicated_state.places().iter().flat_map(|places| places.all()) {
+        for ByteSpan { range, value } in replicated_state.places().iter().flat_map(|places| places.all()) {
             match value {
-                Place::Piece(piece) => named.of_loose_pieces.entry(piece.object).or_default().add(length(range), piece),
-                Place::Page(page) => named.piece_pages.push(Span { range: range.clone(), value: Arc::clone(page) }),
+                BucketPlace::Piece(piece) => {
+                    named.of_loose_pieces.entry(piece.object).or_default().add(length(range), piece)
+                }
+                BucketPlace::Page(page) => {
+                    named.piece_pages.push(ByteSpan { range: range.clone(), value: Arc::clone(page) })
+                }
             }
         }
         named
@@ -46,7 +50,7 @@ impl Named {
 
     /// Returns the names of which `later` may use less.
     pub(crate) fn given_up(&self, later: &Self) -> Vec<RangeInclusive<ObjectName>> {
-        let identity = |span: &Span<Arc<PiecePage>>| {
+        let identity = |span: &ByteSpan<Arc<PiecePage>>| {
             let piece = span.value.page.piece;
             (piece.object, piece.offset, span.range.start, span.range.end)
         };

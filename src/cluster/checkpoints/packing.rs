@@ -5,7 +5,7 @@ use std::ops::{Range, RangeInclusive};
 
 use oncelog_engine::{SortedMap, SortedSet};
 
-use crate::Sizes;
+use crate::ClusterSizes;
 use crate::cache::chunks::as_usize;
 use crate::checkpoints::manifest::ListedFile;
 use crate::journal::format::{ObjectName, Piece};
@@ -33,7 +33,7 @@ const KIND_DIVISOR: u64 = 8;
 ///
 /// Such pieces grow towards the file's start. The pieces of large appends do not, and they stay: taking them in would have
 /// a purge upload each of their objects again.
-pub(crate) fn new_ranges(content: &Content, sizes: &Sizes) -> Vec<Range<u64>> {
+pub(crate) fn new_ranges(content: &Content, sizes: &ClusterSizes) -> Vec<Range<u64>> {
     let mut ranges = Vec::new();
     for Range { mut start, end } in content.pieces.gaps(&(0..content.sent)) {
         let mut last_length = 0;
@@ -54,7 +54,7 @@ pub(crate) fn new_ranges(content: &Content, sizes: &Sizes) -> Vec<Range<u64>> {
     ranges
 }
 
-pub(crate) fn is_merged_later(range: &Range<u64>, sizes: &Sizes) -> bool {
+pub(crate) fn is_merged_later(range: &Range<u64>, sizes: &ClusterSizes) -> bool {
     length(range) < sizes.object_bytes / 2
 }
 
@@ -78,7 +78,7 @@ impl Usage {
     }
 
     /// In bytes. Only a gap between two pieces takes another request.
-    fn repacking_cost(&self, sizes: &Sizes) -> u64 {
+    fn repacking_cost(&self, sizes: &ClusterSizes) -> u64 {
         let requests = self.pieces.min(1 + self.unused_bytes() / GAP_BYTES);
         let of_requests = requests * sizes.object_bytes / REQUEST_DIVISOR;
         self.used_bytes.max(of_requests).max(self.pieces * sizes.object_bytes / PIECE_DIVISOR)
@@ -123,7 +123,7 @@ fn page_ranges(files: &[ListedFile]) -> impl Iterator<Item = RangeInclusive<Obje
 
 /// Returns the objects whose used pieces are uploaded again to save space. The files do not show how much of an object their
 /// pages name, so such objects wait for a purge.
-pub(crate) fn sparse_objects(files: &[ListedFile], sizes: &Sizes) -> SortedSet<ObjectName> {
+pub(crate) fn sparse_objects(files: &[ListedFile], sizes: &ClusterSizes) -> SortedSet<ObjectName> {
     let paged = NameRanges::of(page_ranges(files).collect());
     let mut objects: SortedMap<ObjectName, Usage> = SortedMap::new();
     for span in files.iter().flat_map(ListedFile::loose_pieces).filter(|span| !paged.contains(span.value.object)) {
@@ -137,7 +137,7 @@ pub(crate) fn sparse_objects(files: &[ListedFile], sizes: &Sizes) -> SortedSet<O
 pub(crate) fn next_to_purge(
     files: &[ListedFile],
     objects: &SortedMap<ObjectName, Usage>,
-    sizes: &Sizes,
+    sizes: &ClusterSizes,
 ) -> SortedSet<ObjectName> {
     let mut next = SortedSet::new();
     let mut cost = 0;
@@ -160,7 +160,11 @@ pub(crate) fn next_to_purge(
 }
 
 /// Returns the emptiest objects, as far as the waste beside `live_bytes` and the limit of one checkpoint call for it.
-pub(crate) fn emptiest(objects: SortedMap<ObjectName, Usage>, live_bytes: u64, sizes: &Sizes) -> SortedSet<ObjectName> {
+pub(crate) fn emptiest(
+    objects: SortedMap<ObjectName, Usage>,
+    live_bytes: u64,
+    sizes: &ClusterSizes,
+) -> SortedSet<ObjectName> {
     let mut objects: Vec<(ObjectName, Usage)> = objects.into_iter().collect();
     objects.sort_by_key(|(_, usage)| usage.density());
     let allowed = sizes.tolerated_waste_bytes.max(live_bytes / WASTE_DIVISOR);
@@ -182,7 +186,7 @@ pub(crate) fn are_close(before: &Piece, next: &Piece) -> bool {
 }
 
 /// Splits parts into the contents of objects, and keeps their order.
-pub(crate) fn into_objects<T>(parts: Vec<T>, size: fn(&T) -> u64, sizes: &Sizes) -> Vec<Vec<T>> {
+pub(crate) fn into_objects<T>(parts: Vec<T>, size: fn(&T) -> u64, sizes: &ClusterSizes) -> Vec<Vec<T>> {
     let mut objects: Vec<Vec<T>> = Vec::new();
     let mut filled: u64 = 0;
     for part in parts {
@@ -199,7 +203,7 @@ pub(crate) fn into_objects<T>(parts: Vec<T>, size: fn(&T) -> u64, sizes: &Sizes)
 }
 
 /// Like [`into_objects`], but parts of different kinds share an object only if they are too few to be worth a request.
-pub(crate) fn into_objects_by<K: Ord, T>(parts: Vec<(K, T)>, size: fn(&T) -> u64, sizes: &Sizes) -> Vec<Vec<T>> {
+pub(crate) fn into_objects_by<K: Ord, T>(parts: Vec<(K, T)>, size: fn(&T) -> u64, sizes: &ClusterSizes) -> Vec<Vec<T>> {
     let mut kinds: SortedMap<K, Vec<T>> = SortedMap::new();
     for (kind, part) in parts {
         kinds.entry(kind).or_default().push(part);

@@ -7,18 +7,18 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::fields::{RowReader, RowWriter};
 use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::StoreError;
 
-use crate::Sizes;
+use crate::ClusterSizes;
 use crate::checkpoints::cut::unreadable;
 use crate::checkpoints::manifest::{ListedFile, decode_spans, encode_pieces};
 use crate::checkpoints::packing::{Usage, emptiest, into_objects, pack};
-use crate::journal::format::{ObjectName, PAGED, Page, Piece, PiecePage, Place};
+use crate::journal::format::{BucketPlace, ObjectName, PAGED, Page, Piece, PiecePage};
 use crate::services::backend::Unavailable;
 use crate::services::bucket::Bucket;
-use crate::state::spans::{Span, Spans};
+use crate::state::spans::{ByteSpan, ByteSpans};
 
 /// The size of a piece in a page, and about that in memory.
 const PIECE_BYTES: u64 = 64;
@@ -44,7 +44,7 @@ impl Page {
     }
 }
 
-impl Place {
+impl BucketPlace {
     /// Whether reading it may need one of these objects. Only reading a page tells which objects it names.
     pub(crate) fn may_need(&self, objects: &SortedSet<ObjectName>) -> bool {
         match self {
@@ -59,8 +59,8 @@ impl PiecePage {
         self.page.is_in_any(objects) || objects.range(self.objects.clone()).next().is_some()
     }
 
-    pub(crate) fn decode_pieces(&self, bytes: &[u8]) -> Option<Spans<Piece>> {
-        let from = &mut Reader::versioned(bytes, PAGED)?;
+    pub(crate) fn decode_pieces(&self, bytes: &[u8]) -> Option<ByteSpans<Piece>> {
+        let from = &mut RowReader::versioned(bytes, PAGED)?;
         let pieces = decode_spans(from, self.covered.start, Piece::decode)?;
         (from.is_empty() && pieces.all().last()?.range.end == self.covered.end).then_some(pieces)
     }
@@ -79,12 +79,13 @@ pub(crate) fn due_runs(
     files: &[ListedFile],
     is_sealed: &dyn Fn(&ListedFile) -> bool,
     faulty: &SortedSet<ObjectName>,
-    sizes: &Sizes,
+    sizes: &ClusterSizes,
 ) -> Vec<Run> {
     let mut emptied = sparse_page_objects(files, sizes);
     emptied.extend(faulty.iter().copied());
-    let is_moved = |span: &Span<Place>| matches!(&span.value, Place::Page(it) if it.page.is_in_any(&emptied));
-    let is_whole = |span: &Span<Place>, least_bytes: u64| matches!(&span.value, Place::Page(it) if it.covered == span.range && u64::from(it.page.piece.length) >= least_bytes);
+    let is_moved =
+        |span: &ByteSpan<BucketPlace>| matches!(&span.value, BucketPlace::Page(it) if it.page.is_in_any(&emptied));
+    let is_whole = |span: &ByteSpan<BucketPlace>, least_bytes: u64| matches!(&span.value, BucketPlace::Page(it) if it.covered == span.range && u64::from(it.page.piece.length) >= least_bytes);
     let mut runs = Vec::new();
     for (file, listed) in files.iter().enumerate() {
         // The small pages of a file are merged once it grows no more.
@@ -93,7 +94,7 @@ pub(crate) fn due_runs(
         } else {
             (sizes.active_page_pieces, 0)
         };
-        let stays = |span: &Span<Place>| is_whole(span, least_bytes) && !is_moved(span);
+        let stays = |span: &ByteSpan<BucketPlace>| is_whole(span, least_bytes) && !is_moved(span);
         let unbroken = listed.pieces.all().chunk_by(|before, next| before.range.end == next.range.start);
         for spans in unbroken.flat_map(|spans| spans.split(stays)) {
             if let (Some(first), Some(last)) = (spans.first(), spans.last())
@@ -106,7 +107,7 @@ pub(crate) fn due_runs(
     runs
 }
 
-fn sparse_page_objects(files: &[ListedFile], sizes: &Sizes) -> SortedSet<ObjectName> {
+fn sparse_page_objects(files: &[ListedFile], sizes: &ClusterSizes) -> SortedSet<ObjectName> {
     let mut objects: SortedMap<ObjectName, Usage> = SortedMap::new();
     for span in files.iter().flat_map(ListedFile::piece_pages) {
         let piece = span.value.page.piece;
@@ -125,7 +126,7 @@ pub(crate) fn upload_next_runs(
     put: PutObject<'_>,
 ) -> Result<Vec<(usize, Arc<PiecePage>)>, StoreError> {
     let sizes = &bucket.sizes;
-    let mut lists: Vec<(usize, Vec<Span<Piece>>)> = Vec::new();
+    let mut lists: Vec<(usize, Vec<ByteSpan<Piece>>)> = Vec::new();
     let mut taken = 0;
     let mut bytes = 0;
     let mut read_pages = 0;
@@ -134,8 +135,9 @@ pub(crate) fn upload_next_runs(
             break;
         }
         taken += 1;
-        let spans: Vec<Span<Place>> = files.get(*file).iter().flat_map(|it| it.pieces.within(range)).collect();
-        read_pages += spans.iter().filter(|span| matches!(span.value, Place::Page(_))).count();
+        let spans: Vec<ByteSpan<BucketPlace>> =
+            files.get(*file).iter().flat_map(|it| it.pieces.within(range)).collect();
+        read_pages += spans.iter().filter(|span| matches!(span.value, BucketPlace::Page(_))).count();
         let pieces = match bucket.pieces_of(&spans) {
             // A page that is lost or unreadable stays where the manifest has it.
             Err(StoreError::Damaged(_)) => continue,
@@ -154,19 +156,19 @@ pub(crate) fn upload_next_runs(
     runs.truncate(runs.len() - taken);
     for (file, page) in &pages {
         if let Some(listed) = files.get_mut(*file) {
-            Arc::make_mut(&mut listed.pieces).put(page.covered.clone(), Place::Page(Arc::clone(page)));
+            Arc::make_mut(&mut listed.pieces).put(page.covered.clone(), BucketPlace::Page(Arc::clone(page)));
         }
     }
     Ok(pages)
 }
 
-fn encode(pieces: &[Span<Piece>]) -> Vec<u8> {
-    let mut out = Writer::versioned(PAGED);
+fn encode(pieces: &[ByteSpan<Piece>]) -> Vec<u8> {
+    let mut out = RowWriter::versioned(PAGED);
     encode_pieces(pieces, &mut out);
     out.finish()
 }
 
-fn describe(pieces: &[Span<Piece>], page: Page) -> Option<Arc<PiecePage>> {
+fn describe(pieces: &[ByteSpan<Piece>], page: Page) -> Option<Arc<PiecePage>> {
     let names = || pieces.iter().map(|span| span.value.object);
     let covered = pieces.first()?.range.start..pieces.last()?.range.end;
     Some(Arc::new(PiecePage { page, covered, objects: names().min()?..=names().max()? }))
@@ -181,7 +183,7 @@ pub(crate) struct PageCache {
 }
 
 struct CachedPage {
-    pieces: Arc<Spans<Piece>>,
+    pieces: Arc<ByteSpans<Piece>>,
     bytes: u64,
     last_use: u64,
 }
@@ -191,14 +193,14 @@ impl PageCache {
         self.bytes
     }
 
-    pub(crate) fn get(&mut self, page: &Page) -> Option<Arc<Spans<Piece>>> {
+    pub(crate) fn get(&mut self, page: &Page) -> Option<Arc<ByteSpans<Piece>>> {
         let cached = self.pages.get_mut(&(page.piece.object, page.piece.offset))?;
         self.uses += 1;
         cached.last_use = self.uses;
         Some(Arc::clone(&cached.pieces))
     }
 
-    pub(crate) fn insert(&mut self, page: &Page, pieces: Arc<Spans<Piece>>, max_bytes: u64) {
+    pub(crate) fn insert(&mut self, page: &Page, pieces: Arc<ByteSpans<Piece>>, max_bytes: u64) {
         let bytes = u64::from(page.piece.length);
         self.uses += 1;
         let cached = CachedPage { pieces, bytes, last_use: self.uses };

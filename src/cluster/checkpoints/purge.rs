@@ -17,13 +17,13 @@ use oncelog_store::StoreError;
 use crate::checkpoints::named::Named;
 use crate::checkpoints::packing::{NameRanges, Usage};
 use crate::journal::format::{ObjectName, PiecePage};
-use crate::journal::writer::Writer;
+use crate::journal::writer::LeaderWriter;
 use crate::services::bucket::{Bucket, PAGES_AT_ONCE};
 use crate::state::notes::PurgeNote;
-use crate::state::spans::{Span, length};
+use crate::state::spans::{ByteSpan, length};
 
 /// A purge under way. A leader runs one at a time, and calls it only between checkpoints.
-pub struct Purge {
+pub struct BucketPurge {
     began_wall_ms: i64,
     /// The names that are left. Later objects have no bytes that were deleted before the purge began.
     names: Range<ObjectName>,
@@ -60,8 +60,8 @@ pub(crate) struct LastPurge {
     below: ObjectName,
 }
 
-impl Purge {
-    pub fn begin(writer: &Writer) -> Result<Self, StoreError> {
+impl BucketPurge {
+    pub fn begin(writer: &LeaderWriter) -> Result<Self, StoreError> {
         let began_wall_ms = writer.replicated_state.now().wall_ms;
         if writer.last_purge_note().is_none() {
             writer.note_purge(PurgeNote { began_wall_ms, is_complete: false })?;
@@ -82,7 +82,7 @@ impl Purge {
     }
 
     /// After `Busy` the step can be repeated. `Damaged` ends the purge, which has then repacked all that it could read.
-    pub fn step(&mut self, writer: &Writer) -> Result<PurgeNeed, StoreError> {
+    pub fn step(&mut self, writer: &LeaderWriter) -> Result<PurgeNeed, StoreError> {
         match &mut self.stage {
             Stage::AwaitingUploads if writer.floor() < self.names.end => return Ok(PurgeNeed::Time),
             Stage::AwaitingUploads => self.find_due(writer),
@@ -117,7 +117,7 @@ impl Purge {
         Ok(PurgeNeed::Step)
     }
 
-    fn find_due(&mut self, writer: &Writer) {
+    fn find_due(&mut self, writer: &LeaderWriter) {
         self.named = Named::of_state(&writer.replicated_state);
         self.due = NameRanges::of(match &*writer.last_purge.lock() {
             Some(last) => [last.named.given_up(&self.named), vec![last.below..=ObjectName::HIGHEST]].concat(),
@@ -126,7 +126,7 @@ impl Purge {
         self.stage = Stage::BetweenWindows;
     }
 
-    fn end(&mut self, writer: &Writer) -> Result<(), StoreError> {
+    fn end(&mut self, writer: &LeaderWriter) -> Result<(), StoreError> {
         // Lower layers have small segments that are deleted, and blocks of `meta.db` with deleted rows.
         if let Some(last) = &mut *writer.last_checkpoint.lock() {
             last.forget_layers();
@@ -150,11 +150,11 @@ struct Window {
     names: Range<ObjectName>,
     objects: SortedMap<ObjectName, Usage>,
     /// The unread pages. The one with the lowest object is last.
-    pages: Vec<Span<Arc<PiecePage>>>,
+    pages: Vec<ByteSpan<Arc<PiecePage>>>,
 }
 
 impl Window {
-    fn of(writer: &Writer, wanted: NameRanges, names: Range<ObjectName>) -> Self {
+    fn of(writer: &LeaderWriter, wanted: NameRanges, names: Range<ObjectName>) -> Self {
         let Named { of_loose_pieces: mut objects, piece_pages: mut pages, .. } =
             Named::of_state(&writer.replicated_state);
         objects.retain(|name, _| names.contains(name) && wanted.contains(*name));
@@ -175,7 +175,7 @@ impl Window {
         let mut pieces = Vec::new();
         let lost = bucket.each_paged_piece(self.pages.split_at(rest).1, &self.names, &mut |span| pieces.push(span))?;
         self.pages.truncate(rest);
-        for Span { range, value } in pieces.iter().filter(|span| self.wanted.contains(span.value.object)) {
+        for ByteSpan { range, value } in pieces.iter().filter(|span| self.wanted.contains(span.value.object)) {
             self.objects.entry(value.object).or_default().add(length(range), value);
         }
         self.shrink_to(bucket.sizes.window_objects);

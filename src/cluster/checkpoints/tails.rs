@@ -13,17 +13,17 @@ use std::path::Path;
 use bytes::Bytes;
 
 use oncelog_engine::SortedMap;
-use oncelog_engine::fields::{self, Reader};
+use oncelog_engine::fields::{self, RowReader};
 use oncelog_store::StoreError;
 use oncelog_store::names::{CHUNKS, META};
 
-use crate::Setup;
+use crate::ClusterSetup;
 use crate::checkpoints::cut::upload_state;
 use crate::checkpoints::manifest::Manifest;
-use crate::journal::format::{Frame, ObjectName, Retained, decode_list};
-use crate::journal::writer::Writer;
+use crate::journal::format::{Frame, ObjectName, RetainedCheckpoint, decode_list};
+use crate::journal::writer::LeaderWriter;
 use crate::restore::replay::Replay;
-use crate::services::backend::{Position, Row, Unavailable};
+use crate::services::backend::{FramePosition, FrameRow, Unavailable};
 use crate::services::bucket::Bucket;
 use crate::state::replicated_state::ReplicatedState;
 
@@ -82,11 +82,11 @@ pub(crate) struct Saved {
     /// The frame of the last deletion that needs nothing more.
     deletion: i64,
     /// The base of the last tail, and the last frame of it that is uploaded.
-    base: Position,
-    end: Position,
+    base: FramePosition,
+    end: FramePosition,
 }
 
-impl Writer {
+impl LeaderWriter {
     /// Saves the state before the newest deletion, and so before all earlier ones. Returns whether there was one to save.
     /// After `Busy` it can be repeated.
     pub fn save_deletions(&self) -> Result<bool, StoreError> {
@@ -135,7 +135,7 @@ impl Writer {
 pub(crate) struct TailPart {
     pub(crate) name: TailName,
     pub(crate) bytes: Bytes,
-    end: Position,
+    end: FramePosition,
 }
 
 impl Deletion {
@@ -145,7 +145,7 @@ impl Deletion {
 }
 
 impl Saved {
-    pub(crate) fn of(base: Position) -> Self {
+    pub(crate) fn of(base: FramePosition) -> Self {
         Self { deletion: 0, base, end: base }
     }
 
@@ -153,7 +153,7 @@ impl Saved {
     /// that the state lasted until the deletion.
     pub(crate) fn next_part(
         &self,
-        read: &mut dyn FnMut(Position) -> Result<Vec<Row>, Unavailable>,
+        read: &mut dyn FnMut(FramePosition) -> Result<Vec<FrameRow>, Unavailable>,
         deletion: Deletion,
         bucket: &Bucket,
     ) -> Result<TailPart, StoreError> {
@@ -191,25 +191,25 @@ impl Saved {
 }
 
 /// Decodes the row if it directly follows `end`.
-pub(crate) fn successor(end: Position, row: &Row, known: u8) -> Result<Option<Frame>, StoreError> {
+pub(crate) fn successor(end: FramePosition, row: &FrameRow, known: u8) -> Result<Option<Frame>, StoreError> {
     let frame = Frame::decode(row, known)?;
     Ok((row.at.number == end.number + 1 && frame.predecessor == end.writer).then_some(frame))
 }
 
 /// Each frame has a checksum of its own, which covers its position.
-fn encode(rows: &[Row]) -> Bytes {
-    let mut out = fields::Writer::versioned(VERSION);
+fn encode(rows: &[FrameRow]) -> Bytes {
+    let mut out = fields::RowWriter::versioned(VERSION);
     out.count(rows.len());
-    for Row { at, body } in rows {
+    for FrameRow { at, body } in rows {
         out.i64(at.number).i64(at.writer).i64(at.lap).blob(body);
     }
     out.finish().into()
 }
 
-fn decode(bytes: &Bytes) -> Option<Vec<Row>> {
-    decode_list(&mut Reader::versioned(bytes, VERSION)?, |from| {
-        let at = Position { number: from.i64()?, writer: from.i64()?, lap: from.i64()? };
-        Some(Row { at, body: bytes.slice_ref(from.blob()?) })
+fn decode(bytes: &Bytes) -> Option<Vec<FrameRow>> {
+    decode_list(&mut RowReader::versioned(bytes, VERSION)?, |from| {
+        let at = FramePosition { number: from.i64()?, writer: from.i64()?, lap: from.i64()? };
+        Some(FrameRow { at, body: bytes.slice_ref(from.blob()?) })
     })
 }
 
@@ -218,26 +218,26 @@ fn decode(bytes: &Bytes) -> Option<Vec<Row>> {
 /// The newest state up to some time that the bucket has.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Moment {
-    pub(crate) base: Retained,
+    pub(crate) base: RetainedCheckpoint,
     pub(crate) wall_ms: i64,
     /// The objects of the base's tail, in order.
     tail: Vec<TailName>,
 }
 
 impl Moment {
-    pub(crate) fn of(checkpoint: Retained) -> Self {
+    pub(crate) fn of(checkpoint: RetainedCheckpoint) -> Self {
         Self { base: checkpoint, wall_ms: checkpoint.wall_ms, tail: Vec::new() }
     }
 
     /// Returns `None` if no checkpoint is that old.
     pub(crate) fn find(
         bucket: &Bucket,
-        checkpoints: &[Retained],
+        checkpoints: &[RetainedCheckpoint],
         at_wall_ms: i64,
     ) -> Result<Option<Self>, Unavailable> {
         let objects = bucket.tails()?;
         let reaches = reaches(&objects);
-        let wall_ms_of = |base: &Retained| {
+        let wall_ms_of = |base: &RetainedCheckpoint| {
             reaches.get(&base.at.number).map_or(base.wall_ms, |reach| (*reach).clamp(base.wall_ms, at_wall_ms))
         };
         // A tail can reach beyond the next checkpoint, if that was under way at the deletion.
@@ -257,7 +257,7 @@ impl Moment {
     /// Builds the state in the command's cache, from the base's manifest.
     pub(crate) fn load(
         &self,
-        setup: &Setup,
+        setup: &ClusterSetup,
         bucket: &Bucket,
         manifest: Manifest,
     ) -> Result<ReplicatedState, StoreError> {
@@ -298,7 +298,7 @@ impl Moment {
     /// uploaded to `to`, which must have the base's objects, under names with this `claim`. No other replicated state may be using the cache.
     pub(crate) fn upload(
         &self,
-        setup: &Setup,
+        setup: &ClusterSetup,
         from: &Bucket,
         to: &Bucket,
         base: Manifest,
@@ -313,11 +313,11 @@ impl Moment {
 }
 
 /// Makes the command's cache ready for another replicated state.
-pub(crate) fn empty_cache(setup: &Setup) -> Result<(), StoreError> {
+pub(crate) fn empty_cache(setup: &ClusterSetup) -> Result<(), StoreError> {
     remove_cached_files(setup).map_err(|error| StoreError::from_write("the cache in data_dir", &error))
 }
 
-fn remove_cached_files(setup: &Setup) -> std::io::Result<()> {
+fn remove_cached_files(setup: &ClusterSetup) -> std::io::Result<()> {
     let chunks = Path::new(CHUNKS);
     if setup.cache.exists(chunks)? {
         for name in setup.cache.list(chunks)? {

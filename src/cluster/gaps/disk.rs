@@ -11,16 +11,16 @@ use parking_lot::Mutex;
 
 use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::disk::{Disk, File};
-use oncelog_store::{Sizes, StoreError};
+use oncelog_store::{StoreError, StoreSizes};
 
 use crate::cache::chunks::{Local, as_usize};
 use crate::cache::downloads::{Priority, as_io};
 use crate::checkpoints::cut::{Origin, Part, unreadable, upload};
 use crate::checkpoints::packing::new_ranges;
-use crate::journal::format::{Entry, FileNumber, ObjectName, Place};
-use crate::state::file::{ReplicatedFile, Source, Uncached};
+use crate::journal::format::{BucketPlace, Entry, FileNumber, ObjectName};
+use crate::state::file::{ByteLocation, ReplicatedFile, Uncached};
 use crate::state::replicated_state::ReplicatedState;
-use crate::state::spans::{Span, Spans, intersection, length};
+use crate::state::spans::{ByteSpan, ByteSpans, intersection, length};
 
 #[derive(Clone)]
 pub(super) struct RepairDisk(Arc<Shared>);
@@ -28,7 +28,7 @@ pub(super) struct RepairDisk(Arc<Shared>);
 struct Shared {
     replicated_state: Arc<ReplicatedState>,
     /// The ranges that are known to be lost.
-    lost: Mutex<SortedMap<FileNumber, Spans<()>>>,
+    lost: Mutex<SortedMap<FileNumber, ByteSpans<()>>>,
     next_name: Mutex<ObjectName>,
 }
 
@@ -101,27 +101,33 @@ impl RepairDisk {
     }
 
     /// Returns the bytes from `pos` on, which are `None` if they are lost. Returns nothing at the file's end.
-    fn bytes_at(&self, replicated: &Arc<ReplicatedFile>, pos: u64) -> Result<Option<Span<Option<Local>>>, StoreError> {
+    fn bytes_at(
+        &self,
+        replicated: &Arc<ReplicatedFile>,
+        pos: u64,
+    ) -> Result<Option<ByteSpan<Option<Local>>>, StoreError> {
         let replicated_state = self.replicated_state();
-        let from_here = |end, value| Ok(Some(Span { range: pos..end, value }));
+        let from_here = |end, value| Ok(Some(ByteSpan { range: pos..end, value }));
         if let Some(lost) = self.0.lost.lock().get(&replicated.number).and_then(|lost| lost.find(pos)) {
             return from_here(lost.range.end, None);
         }
         let (place, truncations) = match replicated.locate(pos).map_err(unreadable)? {
-            Source::Local(local, end) => return from_here(end, Some(local)),
-            Source::Bucket(place, truncations) => (place, truncations),
-            Source::End => return Ok(None),
+            ByteLocation::Local(local, end) => return from_here(end, Some(local)),
+            ByteLocation::Bucket(place, truncations) => (place, truncations),
+            ByteLocation::End => return Ok(None),
         };
         let piece = match &place.value {
-            Place::Piece(piece) => Some(Span { range: place.range.clone(), value: *piece }),
-            Place::Page(page) => {
+            BucketPlace::Piece(piece) => Some(ByteSpan { range: place.range.clone(), value: *piece }),
+            BucketPlace::Page(page) => {
                 unless_lost(replicated_state.load_page(page, Priority::Sequential))?.and_then(|pieces| {
-                    pieces.find(pos).map(|it| Span { range: intersection(&it.range, &place.range), value: it.value })
+                    pieces
+                        .find(pos)
+                        .map(|it| ByteSpan { range: intersection(&it.range, &place.range), value: it.value })
                 })
             }
         };
         let used = piece.as_ref().map_or(place.range, |piece| piece.range.clone());
-        if let Some(Span { value: piece, .. }) = piece {
+        if let Some(ByteSpan { value: piece, .. }) = piece {
             replicated_state.evict();
             let uncached = Uncached { replicated: Arc::clone(replicated), piece, used: used.clone(), truncations };
             if let Some(chunk) = unless_lost(replicated_state.download(uncached, Priority::Sequential))? {
@@ -147,7 +153,7 @@ impl RepairDisk {
         let replicated_state = self.replicated_state();
         let step = replicated_state.sizes().chunk_bytes;
         let lost = self.0.lost.lock().remove(&replicated.number).unwrap_or_default();
-        for Span { range, .. } in lost.within(&(0..replicated.size())) {
+        for ByteSpan { range, .. } in lost.within(&(0..replicated.size())) {
             for start in range.clone().step_by(as_usize(step)) {
                 let range = start..range.end.min(start + step);
                 let zeros = vec![0; as_usize(length(&range))];
@@ -192,7 +198,7 @@ impl RepairDisk {
 }
 
 impl Disk for RepairDisk {
-    fn sizes(&self) -> Sizes {
+    fn sizes(&self) -> StoreSizes {
         self.replicated_state().cache.disk.sizes()
     }
 
@@ -276,7 +282,7 @@ impl File for Handle {
         while let Some(rest) = buf.get_mut(filled..).filter(|rest| !rest.is_empty()) {
             let at = pos.saturating_add(filled as u64);
             let found = self.disk.bytes_at(&self.replicated, at).map_err(|error| as_io(&error))?;
-            let Some(Span { range, value }) = found else { break };
+            let Some(ByteSpan { range, value }) = found else { break };
             let part = rest.split_at_mut(rest.len().min(as_usize(length(&range)))).0;
             match value {
                 Some(local) => local.read(part, at)?,

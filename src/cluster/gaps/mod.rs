@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::recover::LoadedRows;
-use oncelog_engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, PartitionRow, RowKey, RowValue};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::log::epochs::is_nearly;
@@ -19,22 +19,22 @@ use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::{Offset, PartitionId, SortedSet};
 use oncelog_store::disk::Disk;
 use oncelog_store::log::repair::{
-    self, Chosen, Incomplete, LogPlan, LogState, Losses, MendKind, UnknownOutcome, Wording,
+    self, ChosenOutcome, IncompleteTxn, LogPlan, LogState, LossPolicy, MendKind, ReportWording, UnknownOutcome,
 };
-use oncelog_store::log::{DirOwner, LogFacts, Tail, dir_owner};
+use oncelog_store::log::{CrashTail, DirOwner, LogFacts, dir_owner};
 use oncelog_store::meta::encode_commit;
 use oncelog_store::{StoreError, damage_notes};
 
 use crate::cache::view::is_segment;
 use crate::checkpoints::cut::{unreadable, upload_state};
-use crate::checkpoints::inventory::Inventory;
+use crate::checkpoints::inventory::ObjectInventory;
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::empty_cache;
 use crate::journal::format::{Entry, ObjectName};
 use crate::services::bucket::Bucket;
 use crate::state::directory::Dir;
 use crate::state::replicated_state::ReplicatedState;
-use crate::{Progress, Setup};
+use crate::{ClusterSetup, CommandProgress};
 use disk::RepairDisk;
 
 /// What becomes of a log that has lost bytes.
@@ -46,7 +46,7 @@ pub struct LogRepair {
     /// The offsets that become gaps.
     pub lost: Vec<Range<Offset>>,
     /// See [`LogPlan`].
-    pub incomplete: Vec<Incomplete>,
+    pub incomplete: Vec<IncompleteTxn>,
     pub unnamed: Vec<Range<Offset>>,
     pub unknown: Vec<UnknownOutcome>,
     /// What `oncelog repair` would print.
@@ -62,15 +62,15 @@ enum Mode {
 /// Repairs the logs of `manifest`, and returns the manifest of the result. What changes is uploaded under names with this
 /// `claim`. No other replicated state may be using the cache.
 pub(crate) fn give_up(
-    setup: &Setup,
+    setup: &ClusterSetup,
     bucket: &Bucket,
     manifest: Manifest,
     claim: i64,
-    chosen: &[Chosen],
-    progress: &dyn Fn(Progress<'_>),
+    chosen: &[ChosenOutcome],
+    progress: &dyn Fn(CommandProgress<'_>),
 ) -> Result<(Manifest, Vec<LogRepair>), StoreError> {
     let files: Vec<_> = manifest.files.iter().map(|file| Arc::clone(&file.pieces)).collect();
-    let missing = Inventory::of(&files).unlisted(bucket)?;
+    let missing = ObjectInventory::of(&files).unlisted(bucket)?;
     empty_cache(setup)?;
     let replicated_state = ReplicatedState::load(setup.clone(), bucket.clone().passing_unreadable(), Some(manifest))?;
     // The list of that time may name checkpoints that are gone.
@@ -83,10 +83,10 @@ pub(crate) fn give_up(
 /// Says what [`give_up`] would do with this state, and writes only to the cache.
 pub(crate) fn foresee(
     replicated_state: Arc<ReplicatedState>,
-    chosen: &[Chosen],
-    progress: &dyn Fn(Progress<'_>),
+    chosen: &[ChosenOutcome],
+    progress: &dyn Fn(CommandProgress<'_>),
 ) -> Result<Vec<LogRepair>, StoreError> {
-    let missing = Inventory::begin(&replicated_state).unlisted(&replicated_state.bucket)?;
+    let missing = ObjectInventory::begin(&replicated_state).unlisted(&replicated_state.bucket)?;
     repair_logs(&RepairDisk::new(replicated_state, ObjectName::default()), &missing, chosen, Mode::DryRun, progress)
 }
 
@@ -100,15 +100,15 @@ struct Log<'a> {
     /// As they are before the repair.
     files: Dir,
     starts: Incarnations,
-    chosen: &'a [Chosen],
+    chosen: &'a [ChosenOutcome],
 }
 
 fn repair_logs(
     disk: &RepairDisk,
     missing: &SortedSet<ObjectName>,
-    chosen: &[Chosen],
+    chosen: &[ChosenOutcome],
     mode: Mode,
-    progress: &dyn Fn(Progress<'_>),
+    progress: &dyn Fn(CommandProgress<'_>),
 ) -> Result<Vec<LogRepair>, StoreError> {
     let replicated_state = disk.replicated_state();
     // No listing shows a wrong object, but the brokers have noted where their reads fail.
@@ -150,7 +150,7 @@ impl Log<'_> {
         missing: &SortedSet<ObjectName>,
         is_noted: bool,
         mode: Mode,
-        progress: &dyn Fn(Progress<'_>),
+        progress: &dyn Fn(CommandProgress<'_>),
     ) -> Result<Option<LogRepair>, StoreError> {
         for replicated in self.files.values() {
             self.disk.note_missing(replicated, missing)?;
@@ -163,13 +163,13 @@ impl Log<'_> {
         if matches!(dir_owner(self.disk, dir)?, DirOwner::Topic(topic) if !is_nearly(topic, self.row.topic)) {
             return Ok(None);
         }
-        progress(Progress::Stage(&format!("reading a damaged partition: {}", self.dir)));
+        progress(CommandProgress::Stage(&format!("reading a damaged partition: {}", self.dir)));
         // The plan reads all segments, but not all indexes.
         for (_, replicated) in self.files.iter().filter(|(name, _)| !is_segment(name)) {
             self.disk.read_through(replicated)?;
         }
         // No crash changes a byte of a replicated file, so zeros at a log's end were records.
-        let tail = if is_in(Bug::LostEndTakenForTorn) { Tail::MayBeTorn } else { Tail::AsWritten };
+        let tail = if is_in(Bug::LostEndTakenForTorn) { CrashTail::MayBeTorn } else { CrashTail::AsWritten };
         let facts = LogFacts { tail, ..LogFacts::after_crash(self.row, &self.starts) };
         let state = LogState::of(self.rows, (self.part, self.row), dir, facts, self.chosen);
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
@@ -178,7 +178,7 @@ impl Log<'_> {
         if damaged.is_empty() {
             return Ok(None);
         }
-        if mode == Mode::Repair && plan.is_complete(Losses::Accept) {
+        if mode == Mode::Repair && plan.is_complete(LossPolicy::Accept) {
             let point = plan.apply(&disk, dir, &state, None, &damaged)?;
             self.finish(PartitionRow { point, ..*self.row })?;
         }
@@ -200,7 +200,7 @@ impl Log<'_> {
         if row.point == self.row.point {
             return Ok(());
         }
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         rows.put(RowKey::Part(self.part), Some(RowValue::Part(row)));
         let commit = Entry::Rows(encode_commit(1, &rows)?);
         replicated_state.state.lock().apply(&commit).map_err(unreadable)
@@ -208,11 +208,11 @@ impl Log<'_> {
 
     fn report(&self, plan: LogPlan) -> LogRepair {
         let if_open = "the restore aborts it, unless its commit was decided";
-        let wording = Wording { rows: self.rows, losses: Losses::Accept, without_backup: None, if_open };
+        let wording = ReportWording { rows: self.rows, losses: LossPolicy::Accept, without_backup: None, if_open };
         let lost = plan.mends.iter().filter(|mend| matches!(mend.kind, MendKind::Lost(_)));
         LogRepair {
             dir: self.dir.clone(),
-            is_complete: plan.is_complete(Losses::Accept),
+            is_complete: plan.is_complete(LossPolicy::Accept),
             lost: lost.map(|mend| mend.offsets.clone()).collect(),
             lines: plan.lines(Path::new(&self.dir), &wording),
             incomplete: plan.incomplete,

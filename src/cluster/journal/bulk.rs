@@ -11,12 +11,12 @@ use bytes::Bytes;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::{SortedMap, SortedSet};
-use oncelog_store::disk::Appends;
+use oncelog_store::disk::FlushedAppends;
 
-use crate::checkpoints::lifetime::{Lifetime, topic_at};
+use crate::checkpoints::lifetime::{RecordLifetime, topic_at};
 use crate::checkpoints::packing::pack;
 use crate::journal::format::{Entry, FileNumber, PAGED, Piece};
-use crate::journal::writer::{OpenName, Writer};
+use crate::journal::writer::{LeaderWriter, OpenName};
 use crate::state::file::{ReplicatedFile, read_held};
 use crate::state::spans::length;
 
@@ -97,7 +97,7 @@ impl Meter {
     }
 }
 
-impl Writer {
+impl LeaderWriter {
     /// A file that was removed has none.
     pub fn unsent_bytes(&self, file: FileNumber) -> u64 {
         let Some(replicated) = self.file(file) else { return 0 };
@@ -106,8 +106,8 @@ impl Writer {
     }
 
     /// That of a file whose appends are to be uploaded.
-    pub fn lifetime_of(&self, file: FileNumber) -> Lifetime {
-        self.file(file).map_or(Lifetime::Unknown, |replicated| replicated.content.lock().lifetime)
+    pub fn lifetime_of(&self, file: FileNumber) -> RecordLifetime {
+        self.file(file).map_or(RecordLifetime::Unknown, |replicated| replicated.content.lock().lifetime)
     }
 
     fn file(&self, file: FileNumber) -> Option<Arc<ReplicatedFile>> {
@@ -115,12 +115,12 @@ impl Writer {
     }
 
     /// Counts the file's new bytes towards the database's rate, and returns whether they should go to the bucket.
-    pub(crate) fn prefers_upload(&self, replicated: &ReplicatedFile, path: &str, appends: Appends) -> bool {
+    pub(crate) fn prefers_upload(&self, replicated: &ReplicatedFile, path: &str, appends: FlushedAppends) -> bool {
         let sizes = self.replicated_state.sizes();
         let mut content = replicated.content.lock();
         let unsent_bytes = content.size - content.sent;
         let is_small = unsent_bytes < sizes.least_plain_piece_bytes.min(sizes.least_piece_bytes);
-        if is_small && appends != Appends::Plain {
+        if is_small && appends != FlushedAppends::Plain {
             return false;
         }
         let new_bytes = content.size.saturating_sub(content.metered.max(content.sent));
@@ -138,7 +138,8 @@ impl Writer {
         if !is_beyond || is_small && !is_heavy {
             return false;
         }
-        unsent_bytes >= sizes.least_piece_bytes || appends == Appends::Plain && self.replicated_state.format() >= PAGED
+        unsent_bytes >= sizes.least_piece_bytes
+            || appends == FlushedAppends::Plain && self.replicated_state.format() >= PAGED
     }
 }
 
@@ -150,8 +151,8 @@ enum Kind {
 }
 
 /// One object before its upload.
-pub struct Pack {
-    writer: Arc<Writer>,
+pub struct PendingPack {
+    writer: Arc<LeaderWriter>,
     kind: Kind,
     object: OpenName,
     bytes: Bytes,
@@ -160,17 +161,22 @@ pub struct Pack {
     pieces: Vec<Piece>,
 }
 
-impl Pack {
+impl PendingPack {
     /// Reads the next unsent bytes of as many files as fit. Returns `None` if there are none.
-    pub fn of(writer: &Arc<Writer>, files: &[FileNumber]) -> io::Result<Option<Self>> {
+    pub fn of(writer: &Arc<LeaderWriter>, files: &[FileNumber]) -> io::Result<Option<Self>> {
         Self::read(writer, files, Kind::Appends, writer.replicated_state.sizes().pack_bytes())
     }
 
-    pub(crate) fn of_rewritten(writer: &Arc<Writer>, file: FileNumber) -> io::Result<Option<Self>> {
+    pub(crate) fn of_rewritten(writer: &Arc<LeaderWriter>, file: FileNumber) -> io::Result<Option<Self>> {
         Self::read(writer, &[file], Kind::Rewritten, writer.replicated_state.sizes().object_bytes)
     }
 
-    fn read(writer: &Arc<Writer>, offered: &[FileNumber], kind: Kind, max_bytes: u64) -> io::Result<Option<Self>> {
+    fn read(
+        writer: &Arc<LeaderWriter>,
+        offered: &[FileNumber],
+        kind: Kind,
+        max_bytes: u64,
+    ) -> io::Result<Option<Self>> {
         // The name comes first, so that a purge waits for bytes whose file is removed from here on.
         let object = writer.open_name();
         let mut bytes = Vec::new();
@@ -230,7 +236,7 @@ impl Pack {
 }
 
 #[cfg(feature = "testing")]
-impl Writer {
+impl LeaderWriter {
     /// Lengthens each file by a piece of one new object, and returns the object's name. Nothing is uploaded, so a benchmark
     /// can build terabytes, of which it must read nothing.
     pub fn append_stand_ins(&self, paths: &[String], length: u32) -> io::Result<String> {

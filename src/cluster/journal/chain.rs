@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 
-use crate::services::backend::{Halt, Position, Row, SharedJournal, Unavailable};
+use crate::services::backend::{FramePosition, FrameRow, HaltReason, SharedJournal, Unavailable};
 use crate::state::replicated_state::ReplicatedState;
 
 /// What a copy takes in memory besides its body.
@@ -21,9 +21,9 @@ pub(crate) struct Chain {
     pub(crate) journal: Box<dyn SharedJournal>,
     cluster_id: String,
     /// The newest frame that is known to be confirmed.
-    pub(crate) confirmed: Position,
+    pub(crate) confirmed: FramePosition,
     /// The newest frames that were formed or read, each with its predecessor. All unconfirmed ones are among them.
-    copies: VecDeque<(Position, Row)>,
+    copies: VecDeque<(FramePosition, FrameRow)>,
     copies_bytes: usize,
     limit_bytes: usize,
     loss: Loss,
@@ -35,7 +35,7 @@ enum Loss {
     None,
     /// The journal ends before the oldest copy, and has ended with this frame since then.
     Short {
-        last: Position,
+        last: FramePosition,
         since_mono_ms: i64,
     },
     /// The journal has other frames in their place.
@@ -59,7 +59,7 @@ impl Chain {
     pub(crate) fn new(
         journal: Box<dyn SharedJournal>,
         replicated_state: &ReplicatedState,
-        confirmed: Position,
+        confirmed: FramePosition,
     ) -> Self {
         let cluster_id = replicated_state.cluster_id().to_owned();
         let limit_bytes = replicated_state.limits().copies_bytes;
@@ -67,12 +67,12 @@ impl Chain {
     }
 
     /// The newest frame that was formed or read.
-    pub(crate) fn end(&self) -> Position {
+    pub(crate) fn end(&self) -> FramePosition {
         self.copies.back().map_or(self.confirmed, |(_, row)| row.at)
     }
 
     /// Remembers the frame that follows [`end`](Self::end).
-    pub(crate) fn push(&mut self, row: Row) {
+    pub(crate) fn push(&mut self, row: FrameRow) {
         self.copies_bytes += row.body.len() + COPY_BYTES;
         self.copies.push_back((self.end(), row));
         while self.copies_bytes > self.limit_bytes
@@ -89,7 +89,7 @@ impl Chain {
     }
 
     /// Appends the frame that follows [`end`](Self::end). Unless that confirms it, [`resync`](Self::resync) must follow.
-    pub(crate) fn append(&mut self, row: Row) -> Result<bool, Unavailable> {
+    pub(crate) fn append(&mut self, row: FrameRow) -> Result<bool, Unavailable> {
         let after = self.end();
         self.push(row.clone());
         let is_confirmed = self.journal.append(after, &row)?;
@@ -130,14 +130,14 @@ impl Chain {
                 Err(Unavailable::new(format!("{reason}, but another broker may still have it")))
             }
             None => {
-                let halt = Halt::Loss(reason);
+                let halt = HaltReason::Loss(reason);
                 self.journal.halt(&halt).map(|()| Resync::Ended(halt.advice()))
             }
         }
     }
 
     /// Returns what to remember of a loss that another broker may still repair, or `None` if the cluster must halt.
-    fn repairable_loss(&self, seen: Loss, last: Position, mono_ms: i64) -> Option<Loss> {
+    fn repairable_loss(&self, seen: Loss, last: FramePosition, mono_ms: i64) -> Option<Loss> {
         let oldest = self.copies.front().map_or(self.confirmed, |(after, _)| *after);
         match seen {
             // A repair that ends between the two calls of a resync looks like a fork, but only once.

@@ -10,22 +10,22 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use oncelog_store::Sizes;
-use oncelog_store::disk::{Appends, Disk, File, FlushRoute, TEMPORARY_SUFFIX};
+use oncelog_store::StoreSizes;
+use oncelog_store::disk::{Disk, File, FlushRoute, FlushedAppends, TEMPORARY_SUFFIX};
 use oncelog_store::names::CHUNKS;
 
 use crate::cache::chunks::as_usize;
 use crate::cache::downloads::{Priority, as_io};
-use crate::journal::bulk::Pack;
+use crate::journal::bulk::PendingPack;
 use crate::journal::format::Entry;
-use crate::journal::writer::Writer;
+use crate::journal::writer::LeaderWriter;
 use crate::state::file::ReplicatedFile;
 use crate::state::replicated_state::ReplicatedState;
 
-pub struct ClusterDisk(Arc<Writer>);
+pub struct ClusterDisk(Arc<LeaderWriter>);
 
 struct Handle {
-    writer: Arc<Writer>,
+    writer: Arc<LeaderWriter>,
     replicated: Arc<ReplicatedFile>,
     /// The path at which it was opened.
     path: String,
@@ -55,7 +55,7 @@ fn text(path: &Path) -> io::Result<&str> {
 }
 
 impl ClusterDisk {
-    pub fn new(writer: Arc<Writer>) -> Self {
+    pub fn new(writer: Arc<LeaderWriter>) -> Self {
         Self(writer)
     }
 
@@ -112,7 +112,7 @@ impl ClusterDisk {
 }
 
 impl Disk for ClusterDisk {
-    fn sizes(&self) -> Sizes {
+    fn sizes(&self) -> StoreSizes {
         self.cache().sizes()
     }
 
@@ -322,7 +322,7 @@ impl File for Handle {
     fn sync_data(&self) -> io::Result<()> {
         let end = self.replicated.size();
         while self.sending == Sending::Bulk && self.unsent(end) > self.replicated_state().sizes().part_bytes {
-            let Some(pack) = Pack::of_rewritten(&self.writer, self.replicated.number)? else { return Ok(()) };
+            let Some(pack) = PendingPack::of_rewritten(&self.writer, self.replicated.number)? else { return Ok(()) };
             pack.upload()?;
         }
         while self.unsent(end) > 0 {
@@ -342,7 +342,7 @@ impl File for Handle {
         Ok(has_room)
     }
 
-    fn flush_route(&self, end: u64, appends: Appends) -> FlushRoute {
+    fn flush_route(&self, end: u64, appends: FlushedAppends) -> FlushRoute {
         match self.sending {
             _ if self.unsent(end) == 0 => FlushRoute::Sent,
             Sending::InParts if self.writer.prefers_upload(&self.replicated, &self.path, appends) => {

@@ -10,9 +10,9 @@ use std::sync::atomic::Ordering;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::{StoreError, parallel};
 
-use crate::journal::writer::Writer;
+use crate::journal::writer::LeaderWriter;
 use crate::restore::heartbeat_objects::HeartbeatObject;
-use crate::services::backend::{Bounds, Halt, Position, SharedJournal, Unavailable};
+use crate::services::backend::{FramePosition, HaltReason, JournalBounds, SharedJournal, Unavailable};
 use crate::services::bucket::Bucket;
 use crate::state::replicated_state::ReplicatedState;
 
@@ -21,27 +21,27 @@ pub const BEHIND: &str = "the database is behind the bucket, and lacks commits t
 
 /// What the bucket shows of the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Evidence {
+pub struct JournalEvidence {
     /// The newest one.
-    checkpoint: Option<Position>,
+    checkpoint: Option<FramePosition>,
     /// Oldest first.
-    rescues: Vec<Position>,
+    rescues: Vec<FramePosition>,
     sign: Option<HeartbeatObject>,
     /// The frame that the last sign shows. If the sign cannot be read, that is the claim in its name.
-    signed: Option<Position>,
+    signed: Option<FramePosition>,
     /// Whether it is all the evidence, and the bucket is neither an empty mount point nor a stale copy.
     is_conclusive: bool,
 }
 
 /// The database lacks the frame with this number, which that evidence shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Behind {
+pub enum DatabaseBehind {
     Rescue(i64),
     Sign(i64),
     Checkpoint(i64),
 }
 
-impl Behind {
+impl DatabaseBehind {
     /// The last frame of the rescue that waits for the database or for a restore.
     pub fn rescue(self) -> Option<i64> {
         match self {
@@ -59,7 +59,7 @@ impl Behind {
     }
 }
 
-impl fmt::Display for Behind {
+impl fmt::Display for DatabaseBehind {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             out,
@@ -70,7 +70,7 @@ impl fmt::Display for Behind {
     }
 }
 
-impl Evidence {
+impl JournalEvidence {
     pub fn read(bucket: &Bucket) -> Result<Self, StoreError> {
         Self::read_on(bucket, 1)
     }
@@ -90,16 +90,16 @@ impl Evidence {
         let sign = sign?;
         let signed = match sign {
             Some(sign) => Some(sign.at),
-            None => bucket.signs()?.pop().map(|name| Position { number: name.claim, writer: name.writer, lap: 0 }),
+            None => bucket.signs()?.pop().map(|name| FramePosition { number: name.claim, writer: name.writer, lap: 0 }),
         };
         Ok(Self { checkpoint, rescues, sign, signed, is_conclusive: false })
     }
 
-    pub(crate) fn of_checkpoint(newest: Option<Position>) -> Self {
+    pub(crate) fn of_checkpoint(newest: Option<FramePosition>) -> Self {
         Self { checkpoint: newest, ..Self::default() }
     }
 
-    pub(crate) fn of_rescues(rescues: Vec<Position>) -> Self {
+    pub(crate) fn of_rescues(rescues: Vec<FramePosition>) -> Self {
         Self { rescues, ..Self::default() }
     }
 
@@ -116,20 +116,20 @@ impl Evidence {
     /// Whether a journal that had these bounds before the bucket was read builds on a checkpoint that the bucket lacks. A lap
     /// begins only after a checkpoint in the lap before. A restore begins the laps again, so ask this only of a journal that is
     /// not behind.
-    pub fn lack_checkpoint_of(&self, bounds: Bounds) -> bool {
+    pub fn lack_checkpoint_of(&self, bounds: JournalBounds) -> bool {
         let laps = self.checkpoint.map_or(0, |newest| newest.lap + 1);
         bounds.last.lap > laps || bounds.first.number > self.checkpoint.map_or(0, |newest| newest.number)
     }
 
     /// Returns the evidence that the journal does not lead to, if there is one. A sign or a rescue up to the newest checkpoint
     /// does not count, because the cluster has gone on from there.
-    pub fn compare(&self, journal: &mut dyn SharedJournal) -> Result<Option<Behind>, Unavailable> {
-        let counts = |at: &&Position| {
+    pub fn compare(&self, journal: &mut dyn SharedJournal) -> Result<Option<DatabaseBehind>, Unavailable> {
+        let counts = |at: &&FramePosition| {
             self.checkpoint.is_none_or(|newest| at.number > newest.number) && !is_in(Bug::DatabaseTakenOnTrust)
         };
-        let rescues = self.rescues.iter().rev().filter(counts).map(|at| (*at, Behind::Rescue(at.number)));
-        let sign = self.signed.iter().filter(counts).map(|at| (*at, Behind::Sign(at.number)));
-        let checkpoint = self.checkpoint.map(|at| (at, Behind::Checkpoint(at.number)));
+        let rescues = self.rescues.iter().rev().filter(counts).map(|at| (*at, DatabaseBehind::Rescue(at.number)));
+        let sign = self.signed.iter().filter(counts).map(|at| (*at, DatabaseBehind::Sign(at.number)));
+        let checkpoint = self.checkpoint.map(|at| (at, DatabaseBehind::Checkpoint(at.number)));
         for (at, behind) in rescues.chain(sign).chain(checkpoint) {
             // In the other order, a trim between the two calls would look like a loss.
             if !journal.contains(at)? && at.number >= journal.bounds()?.first.number {
@@ -141,17 +141,17 @@ impl Evidence {
 }
 
 impl ReplicatedState {
-    pub fn read_evidence(&self) -> Result<Evidence, StoreError> {
+    pub fn read_evidence(&self) -> Result<JournalEvidence, StoreError> {
         let known = self.last_checkpoint_at();
-        let evidence = Evidence::read_on(&self.bucket, self.setup.cache.sizes().threads)?;
-        Ok(Evidence { is_conclusive: evidence.checkpoint >= known, ..evidence })
+        let evidence = JournalEvidence::read_on(&self.bucket, self.setup.cache.sizes().threads)?;
+        Ok(JournalEvidence { is_conclusive: evidence.checkpoint >= known, ..evidence })
     }
 }
 
-impl Writer {
+impl LeaderWriter {
     /// Returns the evidence, unless this leader has compared it with its journal. It must have done so before it gives a sign
     /// or takes a checkpoint, either of which would cover them up.
-    pub fn uncompared_evidence(&self) -> Result<Option<Evidence>, StoreError> {
+    pub fn uncompared_evidence(&self) -> Result<Option<JournalEvidence>, StoreError> {
         if self.has_compared.load(Ordering::Acquire) {
             Ok(None)
         } else {
@@ -164,7 +164,7 @@ impl Writer {
     ///
     /// # Errors
     /// `Broken` once the cluster is halted, and `Busy` while the database is away.
-    pub fn halt_if_behind(&self, evidence: &Evidence) -> Result<(), StoreError> {
+    pub fn halt_if_behind(&self, evidence: &JournalEvidence) -> Result<(), StoreError> {
         let compare = || evidence.compare(&mut **self.control.lock());
         let mut behind = compare()?;
         // A fail-over may have lost frames that no append has missed yet. A confirm appends them again.
@@ -176,7 +176,7 @@ impl Writer {
             self.has_compared.fetch_or(evidence.is_conclusive, Ordering::Release);
             return Ok(());
         };
-        let halt = Halt::Loss(behind.reason());
+        let halt = HaltReason::Loss(behind.reason());
         self.control.lock().halt(&halt)?;
         self.end(&halt.advice());
         self.check()

@@ -6,19 +6,21 @@ use std::sync::atomic::Ordering;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
-use oncelog_store::meta::{CatalogChange, ClientRules, Replica, catalog_change, changes_rules, deletes_topic};
+use oncelog_store::meta::{CatalogChange, ClientRules, MetaReplica, catalog_change, changes_rules, deletes_topic};
 
-use crate::Setup;
+use crate::ClusterSetup;
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::Deletion;
 use crate::journal::chain::{Chain, Resync};
-use crate::journal::evidence::{Behind, Evidence};
+use crate::journal::evidence::{DatabaseBehind, JournalEvidence};
 use crate::journal::format::{Entry, Frame};
 use crate::journal::queue::is_change;
-use crate::journal::writer::Writer;
-use crate::members::settings::Strictness;
-use crate::members::{Condition, announce};
-use crate::services::backend::{Halt, Position, Roster, Row, SharedJournal, Timeline, Unavailable};
+use crate::journal::writer::LeaderWriter;
+use crate::members::settings::AclStrictness;
+use crate::members::{MemberCondition, announce};
+use crate::services::backend::{
+    DatabaseTimeline, FramePosition, FrameRow, HaltReason, MemberRoster, SharedJournal, Unavailable,
+};
 use crate::services::bucket::Bucket;
 use crate::state::notes::{NO_STANDBY, timeline_noted_by};
 use crate::state::replicated_state::ReplicatedState;
@@ -26,11 +28,11 @@ use crate::state::replicated_state::ReplicatedState;
 /// Every method fails with `Busy` while a back end is away, and can then be called again. After any other error the process
 /// must restart.
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
-pub struct Follower {
+pub struct JournalFollower {
     replicated_state: Arc<ReplicatedState>,
     chain: Chain,
     /// The frames that were read and may be unconfirmed.
-    unapplied: VecDeque<(Position, Frame)>,
+    unapplied: VecDeque<(FramePosition, Frame)>,
     step: Step,
     /// Whether nobody leads after the last frame that was read.
     is_vacant: bool,
@@ -51,15 +53,15 @@ enum Step {
 
 /// What one poll has found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Polled {
+pub struct PolledFrames {
     pub frames: usize,
     pub entries: usize,
 }
 
-pub enum Claimed {
-    Won(Arc<Writer>),
+pub enum ClaimResult {
+    Won(Arc<LeaderWriter>),
     /// Another writer was quicker, or it is not known yet who was.
-    NotYet(Box<Follower>, Option<StoreError>),
+    NotYet(Box<JournalFollower>, Option<StoreError>),
 }
 
 /// Why a broker could not join its cluster.
@@ -68,7 +70,7 @@ pub enum JoinError {
     /// The cause lasts until the database or the bucket is put right, or the cluster is restored.
     NeedsRestore(String),
     /// The same, unless a living broker appends what the database lacks. The text tells the operator what to do.
-    Behind(Behind, String),
+    Behind(DatabaseBehind, String),
     Store(StoreError),
 }
 
@@ -84,10 +86,10 @@ impl From<Unavailable> for JoinError {
     }
 }
 
-impl Follower {
+impl JournalFollower {
     /// Like [`join`](Self::join), for a command, which judges the signs and the rescues itself. Every cause that may pass is
     /// `Busy`.
-    pub fn start(setup: &Setup) -> Result<Self, StoreError> {
+    pub fn start(setup: &ClusterSetup) -> Result<Self, StoreError> {
         let mut journal = (setup.connect)();
         let loaded = find_cluster(setup, &mut *journal).and_then(|bucket| Self::load(setup, journal, bucket));
         loaded.map_err(|error| match error {
@@ -96,18 +98,18 @@ impl Follower {
         })
     }
 
-    /// Joins the cluster, and creates it if both the database and the bucket are empty. With `Busy`, `Behind` or
+    /// Joins the cluster, and creates it if both the database and the bucket are empty. With `Busy`, `DatabaseBehind` or
     /// `NeedsRestore`, the cache is still usable for another attempt.
-    pub fn join(setup: &Setup) -> Result<Self, JoinError> {
+    pub fn join(setup: &ClusterSetup) -> Result<Self, JoinError> {
         let mut journal = (setup.connect)();
         let bucket = find_cluster(setup, &mut *journal)?;
-        match Evidence::read(&bucket)?.compare(&mut *journal)? {
+        match JournalEvidence::read(&bucket)?.compare(&mut *journal)? {
             Some(behind) => Err(refusal(&mut *journal, behind)?),
             None => Self::load(setup, journal, bucket),
         }
     }
 
-    fn load(setup: &Setup, mut journal: Box<dyn SharedJournal>, bucket: Bucket) -> Result<Self, JoinError> {
+    fn load(setup: &ClusterSetup, mut journal: Box<dyn SharedJournal>, bucket: Bucket) -> Result<Self, JoinError> {
         let bucket = bucket.passing_unreadable();
         // The manifest is chosen first. A checkpoint that ends after the database was asked would look like a loss.
         let positions = bucket.manifests()?;
@@ -133,7 +135,7 @@ impl Follower {
         };
         let (start, is_vacant, replicated_state) = match bucket.newest_whole(&positions, load) {
             Ok(Some(Some(loaded))) => loaded,
-            Ok(None) => (Position::default(), true, ReplicatedState::load(setup.clone(), bucket, None)?),
+            Ok(None) => (FramePosition::default(), true, ReplicatedState::load(setup.clone(), bucket, None)?),
             Ok(Some(None)) | Err(StoreError::Damaged(_)) if bucket.faulty.count_unreadable() > 0 => {
                 return Err(StoreError::Busy(bucket.faulty.sentences().join("; ")).into());
             }
@@ -169,11 +171,11 @@ impl Follower {
     }
 
     /// The last frame that is applied.
-    pub fn position(&self) -> Position {
+    pub fn position(&self) -> FramePosition {
         self.chain.confirmed
     }
 
-    pub fn last_read(&self) -> Position {
+    pub fn last_read(&self) -> FramePosition {
         self.chain.end()
     }
 
@@ -198,13 +200,13 @@ impl Follower {
     }
 
     /// The least that a broker must enforce in order to lead after the last frame that was read.
-    pub fn strictness(&self) -> Strictness {
-        let unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries).map(Strictness::marked_by);
+    pub fn strictness(&self) -> AclStrictness {
+        let unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries).map(AclStrictness::marked_by);
         unapplied.filter(|_| !is_in(Bug::UnappliedStrictnessIgnored)).fold(self.replicated_state.strictness(), Ord::max)
     }
 
     /// The timeline that the journal notes after the last frame that was read. Earlier releases note none.
-    pub fn noted_timeline(&self) -> Option<Timeline> {
+    pub fn noted_timeline(&self) -> Option<DatabaseTimeline> {
         let mut unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries).filter_map(timeline_noted_by);
         unapplied.next_back().or_else(|| self.replicated_state.state.lock().directory.timeline())
     }
@@ -226,7 +228,7 @@ impl Follower {
         matches!(self.step, Step::Claim(_))
     }
 
-    pub fn announce(&mut self, condition: Condition) -> Result<Roster, Unavailable> {
+    pub fn announce(&mut self, condition: MemberCondition) -> Result<MemberRoster, Unavailable> {
         announce(&mut *self.chain.journal, &self.replicated_state.setup, false, self.chain.confirmed.number, condition)
     }
 
@@ -241,7 +243,7 @@ impl Follower {
     }
 
     /// Returns the evidence that the journal does not lead to, if there is one.
-    pub fn compare(&mut self, evidence: &Evidence) -> Result<Option<Behind>, Unavailable> {
+    pub fn compare(&mut self, evidence: &JournalEvidence) -> Result<Option<DatabaseBehind>, Unavailable> {
         let behind = evidence.compare(&mut *self.chain.journal)?;
         if behind.is_some() {
             self.chain.journal.look_for_primary();
@@ -252,7 +254,7 @@ impl Follower {
     /// Returns the credentials and ACLs at first, and whenever an applied frame may have changed them.
     pub fn new_rules(&mut self) -> Result<Option<ClientRules>, StoreError> {
         let rules =
-            self.has_new_rules.then(|| self.replicated_state.with_replica(Replica::client_rules)).transpose()?;
+            self.has_new_rules.then(|| self.replicated_state.with_replica(MetaReplica::client_rules)).transpose()?;
         self.has_new_rules = false;
         Ok(rules)
     }
@@ -263,19 +265,19 @@ impl Follower {
     }
 
     /// Reads the next frames, and applies those that are known to be confirmed.
-    pub fn poll(&mut self) -> Result<Polled, StoreError> {
+    pub fn poll(&mut self) -> Result<PolledFrames, StoreError> {
         if self.step != Step::Read {
             self.resync()?;
         }
         self.step = Step::Resync;
-        let mut polled = Polled::default();
+        let mut polled = PolledFrames::default();
         for row in self.chain.journal.read(self.chain.end())? {
             let end = self.chain.end();
             let frame = Frame::decode(&row, self.replicated_state.setup.format)?;
             if (row.at.number, frame.predecessor) != (end.number + 1, end.writer) {
                 return Err(StoreError::Busy("the journal does not continue where this broker has read".to_owned()));
             }
-            polled = Polled { frames: polled.frames + 1, entries: polled.entries + frame.entries.len() };
+            polled = PolledFrames { frames: polled.frames + 1, entries: polled.entries + frame.entries.len() };
             let lead = frame.entries.iter().rfind(|entry| matches!(entry, Entry::Claim { .. } | Entry::Resign));
             self.is_vacant = lead.map_or(self.is_vacant, |last| *last == Entry::Resign);
             self.has_read_change |= frame.entries.iter().any(|entry| is_change(entry) && *entry != Entry::Resign);
@@ -326,14 +328,14 @@ impl Follower {
     }
 
     /// Tries to lead from the last frame that was read. This is safe at any time, but deposes a leader that is idle.
-    pub fn claim(mut self: Box<Self>) -> Result<Claimed, StoreError> {
+    pub fn claim(mut self: Box<Self>) -> Result<ClaimResult, StoreError> {
         match self.try_claim() {
             Ok(Some(claim)) => {
                 self.apply_up_to(i64::MAX)?;
-                Ok(Claimed::Won(Writer::new(self.replicated_state, self.chain, claim)))
+                Ok(ClaimResult::Won(LeaderWriter::new(self.replicated_state, self.chain, claim)))
             }
-            Ok(None) => Ok(Claimed::NotYet(self, None)),
-            Err(error @ StoreError::Busy(_)) => Ok(Claimed::NotYet(self, Some(error))),
+            Ok(None) => Ok(ClaimResult::NotYet(self, None)),
+            Err(error @ StoreError::Busy(_)) => Ok(ClaimResult::NotYet(self, Some(error))),
             Err(error) => Err(error),
         }
     }
@@ -345,7 +347,7 @@ impl Follower {
         }
         let setup = &self.replicated_state.setup;
         let end = self.chain.end();
-        let at = Position { number: end.number + 1, writer: setup.writer, lap: end.lap };
+        let at = FramePosition { number: end.number + 1, writer: setup.writer, lap: end.lap };
         let wall_ms = setup.timing.now().wall_ms;
         let confirmed = self.chain.confirmed.number;
         // A newer release keeps the cluster's format, so that the one before it can still take over.
@@ -383,21 +385,24 @@ pub(crate) const STALE_BUCKET: &str =
 const WRONG_BUCKET: &str =
     "the bucket has no checkpoint of the cluster in this database: check cluster.bucket and its prefix";
 
-fn halted(halt: &Halt) -> JoinError {
+fn halted(halt: &HaltReason) -> JoinError {
     if halt.needs_restore() { JoinError::NeedsRestore(halt.advice()) } else { StoreError::Busy(halt.advice()).into() }
 }
 
 /// Says why no broker can join a database that is behind. The reason of a halt comes first.
-fn refusal(journal: &mut dyn SharedJournal, behind: Behind) -> Result<JoinError, Unavailable> {
+fn refusal(journal: &mut dyn SharedJournal, behind: DatabaseBehind) -> Result<JoinError, Unavailable> {
     Ok(match journal.identity()?.and_then(|identity| identity.halted) {
         None => JoinError::Behind(behind, behind.to_string()),
-        Some(halt @ Halt::Loss(_)) => JoinError::Behind(behind, halt.advice()),
-        Some(halt @ (Halt::Left | Halt::Draft | Halt::Restoring)) => halted(&halt),
+        Some(halt @ HaltReason::Loss(_)) => JoinError::Behind(behind, halt.advice()),
+        Some(halt @ (HaltReason::Left | HaltReason::Draft | HaltReason::Restoring)) => halted(&halt),
     })
 }
 
 /// Says why the journal does not have the bucket's `newest` checkpoint.
-fn missing_checkpoint(journal: &mut dyn SharedJournal, newest: Option<Position>) -> Result<JoinError, Unavailable> {
+fn missing_checkpoint(
+    journal: &mut dyn SharedJournal,
+    newest: Option<FramePosition>,
+) -> Result<JoinError, Unavailable> {
     let waits = |why: String| JoinError::Store(StoreError::Busy(why));
     if let Some(halt) = journal.identity()?.and_then(|identity| identity.halted) {
         return Ok(halted(&halt));
@@ -406,11 +411,11 @@ fn missing_checkpoint(journal: &mut dyn SharedJournal, newest: Option<Position>)
     match newest {
         None => Ok(waits(WRONG_BUCKET.to_owned())),
         Some(at) if at.number < first.number => Ok(waits(format!("{STALE_BUCKET}: bring the original bucket back"))),
-        Some(at) => refusal(journal, Behind::Checkpoint(at.number)),
+        Some(at) => refusal(journal, DatabaseBehind::Checkpoint(at.number)),
     }
 }
 
-fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket, JoinError> {
+fn find_cluster(setup: &ClusterSetup, journal: &mut dyn SharedJournal) -> Result<Bucket, JoinError> {
     let folders = setup.objects.folders()?;
     let mut identity = journal.identity()?;
     if let Some(identity) = identity.as_ref().filter(|identity| folders.contains(&identity.id)) {
@@ -418,7 +423,7 @@ fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket
     }
     let is_unused = Bucket::used_among(&setup.objects, &folders)?.is_empty();
     if identity.is_none() && is_unused {
-        journal.create(&setup.fresh_id, &first_row(Position::default(), setup.timing.now().wall_ms))?;
+        journal.create(&setup.fresh_id, &first_row(FramePosition::default(), setup.timing.now().wall_ms))?;
         identity = journal.identity()?;
     }
     match identity {
@@ -436,6 +441,6 @@ fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket
 }
 
 /// The empty frame with which a journal begins.
-pub(crate) fn first_row(at: Position, wall_ms: i64) -> Row {
+pub(crate) fn first_row(at: FramePosition, wall_ms: i64) -> FrameRow {
     Frame { format: 1, wall_ms, confirmed: at.number, ..Frame::default() }.encode(at)
 }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::fields::{RowReader, RowWriter};
 use oncelog_store::StoreError;
 use oncelog_store::meta::RowFormat;
 
-use crate::services::backend::{Position, Row};
+use crate::services::backend::{FramePosition, FrameRow};
 
 /// One number for frames, manifests, statements and files. A new kind of any of them needs a new format.
 pub const FORMAT: u8 = RowFormat::LATEST.of_cluster();
@@ -79,15 +79,15 @@ pub(crate) struct PiecePage {
 
 /// Where the bucket has a range of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum BucketPlace {
     Piece(Piece),
     Page(Arc<PiecePage>),
 }
 
 /// A checkpoint that garbage collection keeps whole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Retained {
-    pub at: Position,
+pub struct RetainedCheckpoint {
+    pub at: FramePosition,
     pub wall_ms: i64,
     /// A later state names only this checkpoint's objects, those of a later root, and objects from this name on.
     pub(crate) floor: ObjectName,
@@ -145,7 +145,7 @@ pub(crate) enum Entry {
     /// This is the writer's last frame.
     Resign,
     /// The retained checkpoints. From format 2 on it has only the newest, whose manifest lists the others.
-    Checkpoints(Vec<Retained>),
+    Checkpoints(Vec<RetainedCheckpoint>),
 }
 
 /// The entries of one row of the journal.
@@ -184,11 +184,11 @@ impl ObjectName {
         numbers(name).map(|[claim, counter, writer]| Self { claim, counter, writer })
     }
 
-    fn encode(&self, out: &mut Writer) {
+    fn encode(&self, out: &mut RowWriter) {
         out.i64(self.claim).i64(self.counter).i64(self.writer);
     }
 
-    fn decode(from: &mut Reader<'_>) -> Option<Self> {
+    fn decode(from: &mut RowReader<'_>) -> Option<Self> {
         Some(Self { claim: from.i64()?, counter: from.i64()?, writer: from.i64()? })
     }
 }
@@ -203,14 +203,14 @@ impl Piece {
     }
 
     /// Encodes the piece and the part of it that is in use.
-    pub(crate) fn encode(&self, used: &Range<u64>, out: &mut Writer) {
+    pub(crate) fn encode(&self, used: &Range<u64>, out: &mut RowWriter) {
         self.object.encode(out.u64(used.start).u64(used.end).u64(self.at));
         for number in [self.length, self.crc, self.offset, self.object_bytes] {
             out.raw(&number.to_be_bytes());
         }
     }
 
-    pub(crate) fn decode(from: &mut Reader<'_>) -> Option<(Range<u64>, Self)> {
+    pub(crate) fn decode(from: &mut RowReader<'_>) -> Option<(Range<u64>, Self)> {
         let used = from.u64()?..from.u64()?;
         let at = from.u64()?;
         let object = ObjectName::decode(from)?;
@@ -226,7 +226,7 @@ impl Page {
         [self.piece, Piece { object: self.copy, ..self.piece }]
     }
 
-    pub(crate) fn encode(&self, out: &mut Writer) {
+    pub(crate) fn encode(&self, out: &mut RowWriter) {
         self.piece.object.encode(out);
         self.copy.encode(out);
         for number in [self.piece.length, self.piece.crc, self.piece.offset, self.piece.object_bytes] {
@@ -234,7 +234,7 @@ impl Page {
         }
     }
 
-    pub(crate) fn decode(from: &mut Reader<'_>) -> Option<Self> {
+    pub(crate) fn decode(from: &mut RowReader<'_>) -> Option<Self> {
         let object = ObjectName::decode(from)?;
         let copy = ObjectName::decode(from)?;
         let mut number = || from.array().map(u32::from_be_bytes);
@@ -246,13 +246,13 @@ impl Page {
 
 impl PiecePage {
     /// Encodes the page and the part of it that is in use.
-    pub(crate) fn encode(&self, used: &Range<u64>, out: &mut Writer) {
+    pub(crate) fn encode(&self, used: &Range<u64>, out: &mut RowWriter) {
         self.page.encode(out.u64(used.start).u64(used.end).u64(self.covered.start).u64(self.covered.end));
         self.objects.start().encode(out);
         self.objects.end().encode(out);
     }
 
-    pub(crate) fn decode(from: &mut Reader<'_>) -> Option<(Range<u64>, Arc<Self>)> {
+    pub(crate) fn decode(from: &mut RowReader<'_>) -> Option<(Range<u64>, Arc<Self>)> {
         let used = from.u64()?..from.u64()?;
         let covered = from.u64()?..from.u64()?;
         let page = Page::decode(from)?;
@@ -262,24 +262,27 @@ impl PiecePage {
     }
 }
 
-impl Retained {
-    pub(crate) fn encode(&self, out: &mut Writer) {
+impl RetainedCheckpoint {
+    pub(crate) fn encode(&self, out: &mut RowWriter) {
         let Self { at, wall_ms, floor, is_root } = self;
         floor.encode(out.i64(at.number).i64(at.writer).i64(at.lap).i64(*wall_ms).u8((*is_root).into()));
     }
 
-    pub(crate) fn decode(from: &mut Reader<'_>) -> Option<Self> {
-        let at = Position { number: from.i64()?, writer: from.i64()?, lap: from.i64()? };
+    pub(crate) fn decode(from: &mut RowReader<'_>) -> Option<Self> {
+        let at = FramePosition { number: from.i64()?, writer: from.i64()?, lap: from.i64()? };
         Some(Self { at, wall_ms: from.i64()?, is_root: from.u8()? != 0, floor: ObjectName::decode(from)? })
     }
 }
 
-pub(crate) fn encode_retained(list: &[Retained], out: &mut Writer) {
+pub(crate) fn encode_retained(list: &[RetainedCheckpoint], out: &mut RowWriter) {
     out.count(list.len());
     list.iter().for_each(|checkpoint| checkpoint.encode(out));
 }
 
-pub(crate) fn decode_list<T>(from: &mut Reader<'_>, item: impl Fn(&mut Reader<'_>) -> Option<T>) -> Option<Vec<T>> {
+pub(crate) fn decode_list<T>(
+    from: &mut RowReader<'_>,
+    item: impl Fn(&mut RowReader<'_>) -> Option<T>,
+) -> Option<Vec<T>> {
     (0..from.count()?).map(|_| item(from)).collect()
 }
 
@@ -293,13 +296,13 @@ impl Entry {
                 path.len()
             }
             Self::Rename { from, to } => from.len() + to.len(),
-            Self::Checkpoints(list) => list.len() * size_of::<Retained>(),
+            Self::Checkpoints(list) => list.len() * size_of::<RetainedCheckpoint>(),
             Self::Paged { .. } => size_of::<PiecePage>(),
             Self::Truncate { .. } | Self::Stored { .. } | Self::Claim { .. } | Self::Resign => 0,
         }
     }
 
-    fn encode(&self, out: &mut Writer) {
+    fn encode(&self, out: &mut RowWriter) {
         match self {
             Self::Rows(commit) => out.u8(0).blob(commit),
             Self::CreateDir(path) => out.u8(1).text(path),
@@ -326,7 +329,7 @@ impl Entry {
         };
     }
 
-    fn decode(from: &mut Reader<'_>, body: &Bytes) -> Option<Self> {
+    fn decode(from: &mut RowReader<'_>, body: &Bytes) -> Option<Self> {
         Some(match from.u8()? {
             0 => Self::Rows(from.blob()?.to_vec()),
             1 => Self::CreateDir(from.text()?.to_owned()),
@@ -348,7 +351,7 @@ impl Entry {
             }
             9 => Self::Claim { node: from.i32()?, format: from.u8()? },
             10 => Self::Resign,
-            11 => Self::Checkpoints(decode_list(from, Retained::decode)?),
+            11 => Self::Checkpoints(decode_list(from, RetainedCheckpoint::decode)?),
             12 => {
                 let file = from.u64()?;
                 let (used, page) = PiecePage::decode(from)?;
@@ -360,15 +363,15 @@ impl Entry {
 }
 
 impl Frame {
-    pub(crate) fn encode(&self, at: Position) -> Row {
-        let mut out = Writer::with_capacity(self.format, 32 + self.entries.iter().map(Entry::size).sum::<usize>());
+    pub(crate) fn encode(&self, at: FramePosition) -> FrameRow {
+        let mut out = RowWriter::with_capacity(self.format, 32 + self.entries.iter().map(Entry::size).sum::<usize>());
         out.i64(self.predecessor).i64(self.wall_ms).i64(self.confirmed);
         self.entries.iter().for_each(|entry| entry.encode(&mut out));
-        Row { at, body: seal(out, at) }
+        FrameRow { at, body: seal(out, at) }
     }
 
-    pub(crate) fn decode(row: &Row, known: u8) -> Result<Self, StoreError> {
-        let decode = |format, mut from: Reader<'_>| {
+    pub(crate) fn decode(row: &FrameRow, known: u8) -> Result<Self, StoreError> {
+        let decode = |format, mut from: RowReader<'_>| {
             let predecessor = from.i64()?;
             let wall_ms = from.i64()?;
             let confirmed = from.i64()?;
@@ -391,13 +394,13 @@ impl Frame {
 }
 
 /// It covers the position, so that bytes in the wrong place are noticed too.
-fn checksum(bytes: &[u8], at: Position) -> [u8; 4] {
+fn checksum(bytes: &[u8], at: FramePosition) -> [u8; 4] {
     let position = [at.number, at.writer, at.lap].map(i64::to_be_bytes);
     crc32c::crc32c_append(crc32c::crc32c(position.as_flattened()), bytes).to_be_bytes()
 }
 
 /// Ends a frame or a manifest with its checksum.
-pub(crate) fn seal(mut out: Writer, at: Position) -> Bytes {
+pub(crate) fn seal(mut out: RowWriter, at: FramePosition) -> Bytes {
     let mut bytes = out.finish();
     bytes.extend_from_slice(&checksum(&bytes, at));
     bytes.into()
@@ -406,15 +409,15 @@ pub(crate) fn seal(mut out: Writer, at: Position) -> Bytes {
 /// Verifies the checksum and that the format is at most `known`, and decodes what is between them.
 pub(crate) fn unseal<'a, T>(
     bytes: &'a [u8],
-    at: Position,
+    at: FramePosition,
     known: u8,
     what: &dyn Fn() -> String,
-    decode: impl FnOnce(u8, Reader<'a>) -> Option<T>,
+    decode: impl FnOnce(u8, RowReader<'a>) -> Option<T>,
 ) -> Result<T, StoreError> {
     let damaged = |why: &str| StoreError::damaged(format!("{} {why}", what()));
     match bytes.split_last_chunk().filter(|(body, sum)| **sum == checksum(body, at)) {
         Some(([format, body @ ..], _)) if (1..=known).contains(format) => {
-            decode(*format, Reader::new(body)).ok_or_else(|| damaged("cannot be decoded"))
+            decode(*format, RowReader::new(body)).ok_or_else(|| damaged("cannot be decoded"))
         }
         Some((body, _)) => {
             check_format(&what(), body.first().copied().unwrap_or(0), known).and(Err(damaged("cannot be decoded")))

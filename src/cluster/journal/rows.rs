@@ -3,21 +3,21 @@
 use std::sync::Arc;
 
 use oncelog_engine::coordinator::recover::LoadedRows;
-use oncelog_engine::coordinator::rows::Rows;
+use oncelog_engine::coordinator::rows::ChangedRows;
 use oncelog_engine::log::Incarnations;
 use oncelog_store::StoreError;
-use oncelog_store::meta::{CoordinatorStore, RowFormat, Startup, changes_rules, deletes_topic, encode_commit};
+use oncelog_store::meta::{CoordinatorStore, LeaderStartup, RowFormat, changes_rules, deletes_topic, encode_commit};
 
 use crate::journal::format::Entry;
-use crate::journal::writer::Writer;
+use crate::journal::writer::LeaderWriter;
 
 pub struct ClusterRows {
-    writer: Arc<Writer>,
+    writer: Arc<LeaderWriter>,
     written: u64,
     before_deletion_wall_ms: Option<i64>,
 }
 
-impl Writer {
+impl LeaderWriter {
     /// Whether the cluster's format has these kinds of rows.
     pub fn can_store(&self, rows: RowFormat) -> bool {
         self.replicated_state.format() >= rows.of_cluster()
@@ -26,11 +26,11 @@ impl Writer {
 
 impl ClusterRows {
     /// Reads all rows, and sends the commit that begins this leader's incarnation.
-    pub fn open(writer: &Arc<Writer>) -> Result<(Self, LoadedRows, Incarnations), StoreError> {
+    pub fn open(writer: &Arc<LeaderWriter>) -> Result<(Self, LoadedRows, Incarnations), StoreError> {
         let replicated_state = &writer.replicated_state;
         let mut store = Self { writer: Arc::clone(writer), written: 0, before_deletion_wall_ms: None };
         let wall_ms = replicated_state.setup.timing.now().wall_ms;
-        let Startup { rows, starts, commit } =
+        let LeaderStartup { rows, starts, commit } =
             replicated_state.with_replica(|replica| replica.startup(replicated_state.cluster_id(), wall_ms))?;
         store.send(commit, false)?;
         Ok((store, rows, starts))
@@ -54,7 +54,7 @@ impl ClusterRows {
 }
 
 impl CoordinatorStore for ClusterRows {
-    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+    fn commit(&mut self, rows: &ChangedRows) -> Result<u64, StoreError> {
         let commit = encode_commit(self.written + 1, rows)?;
         let has_rules = changes_rules(&commit);
         self.send(commit, has_rules)?;

@@ -13,7 +13,7 @@ use oncelog_store::StoreError;
 
 use crate::checkpoints::checkpoint::LastCheckpoint;
 use crate::checkpoints::garbage::LastCollection;
-use crate::checkpoints::lifetime::Lifetimes;
+use crate::checkpoints::lifetime::TopicLifetimes;
 use crate::checkpoints::packing::Usage;
 use crate::checkpoints::purge::LastPurge;
 use crate::checkpoints::tails::{Deletion, Saved};
@@ -21,14 +21,14 @@ use crate::journal::bulk::Meter;
 use crate::journal::chain::{Chain, Resync};
 use crate::journal::format::{Entry, Frame, ObjectName};
 use crate::journal::queue::{Taken, is_change};
-use crate::members::{Condition, Description, announce, stopped_row};
-use crate::services::backend::{Outage, Position, Roster, Row, SharedJournal, Unavailable};
-use crate::state::replicated_state::{ReplicatedState, State};
+use crate::members::{BrokerDescription, MemberCondition, announce, stopped_row};
+use crate::services::backend::{FramePosition, FrameRow, MemberRoster, Outage, SharedJournal, Unavailable};
+use crate::state::replicated_state::{LockedState, ReplicatedState};
 
 const LONGEST_PAUSE_MS: u64 = 250;
 pub const DEPOSED: &str = "another broker has taken over";
 
-impl State {
+impl LockedState {
     /// Applies an entry and queues it. An entry that cannot be applied is not queued.
     pub(crate) fn send(&mut self, entry: Entry) -> io::Result<()> {
         let before = self.before(&entry);
@@ -40,7 +40,7 @@ impl State {
 }
 
 /// The locks are taken in the order `appender`, `ReplicatedState::state`.
-pub struct Writer {
+pub struct LeaderWriter {
     pub(crate) replicated_state: Arc<ReplicatedState>,
     /// Held during an append, so that one is in flight at a time.
     appender: Mutex<Appender>,
@@ -53,7 +53,7 @@ pub struct Writer {
     pub(crate) last_checkpoint: Mutex<Option<LastCheckpoint>>,
     pub(crate) last_collection: Mutex<Option<LastCollection>>,
     pub(crate) last_purge: Mutex<Option<LastPurge>>,
-    pub(crate) lifetimes: OnceLock<Lifetimes>,
+    pub(crate) lifetimes: OnceLock<TopicLifetimes>,
     /// The objects that a purge has found to be partly unused, and that no checkpoint has repacked since.
     pub(crate) objects_to_purge: Mutex<SortedMap<ObjectName, Usage>>,
     /// Whether the journal is known to lead to all that the bucket had after the claim.
@@ -105,7 +105,7 @@ struct Appender {
     resyncs: u64,
     /// The lap that was trimmed, and the value of `resyncs` before that. A later fail-over may have lost the trim.
     trimmed: Option<(i64, u64)>,
-    last_cut: Position,
+    last_cut: FramePosition,
 }
 
 /// Hands out the names of objects.
@@ -127,7 +127,7 @@ impl Drop for OpenName {
     }
 }
 
-impl Writer {
+impl LeaderWriter {
     /// `chain` ends with this process's confirmed claim.
     pub(crate) fn new(replicated_state: Arc<ReplicatedState>, chain: Chain, claim: i64) -> Arc<Self> {
         let setup = &replicated_state.setup;
@@ -265,7 +265,7 @@ impl Writer {
     }
 
     /// A frame's bytes are fixed from here on. After a failure it is empty, so that unconfirmed frames cannot pile up.
-    fn form(&self, appender: &mut Appender) -> Row {
+    fn form(&self, appender: &mut Appender) -> FrameRow {
         let setup = &self.replicated_state.setup;
         let end = appender.chain.end();
         let mut state = self.replicated_state.state.lock();
@@ -290,7 +290,7 @@ impl Writer {
         }
         drop(state);
         let raises = appender.trimmed.take() == Some((end.lap, appender.resyncs));
-        let at = Position { number: end.number + 1, writer: setup.writer, lap: end.lap + i64::from(raises) };
+        let at = FramePosition { number: end.number + 1, writer: setup.writer, lap: end.lap + i64::from(raises) };
         if ends_at_cut {
             appender.last_cut = at;
         }
@@ -301,13 +301,13 @@ impl Writer {
     }
 
     /// The position of the last cut, once it is confirmed.
-    pub(crate) fn last_cut(&self) -> Position {
+    pub(crate) fn last_cut(&self) -> FramePosition {
         self.appender.lock().last_cut
     }
 
     /// Empties the journal's oldest table, given the position of a checkpoint whose manifest is in the bucket. Returns
     /// false if it should be tried again. The database keeps that checkpoint's lap and the one before.
-    pub fn trim(&self, checkpoint: Position) -> Result<bool, Unavailable> {
+    pub fn trim(&self, checkpoint: FramePosition) -> Result<bool, Unavailable> {
         let appender = self.appender.lock();
         let at = appender.chain.confirmed;
         let resyncs = appender.resyncs;
@@ -339,7 +339,7 @@ impl Writer {
     }
 
     /// Returns the other members after a resignation. With a condition, it also renews this broker's row as a follower's.
-    pub fn remaining_members(&self, renewal: Option<Condition>) -> Result<Vec<Description>, Unavailable> {
+    pub fn remaining_members(&self, renewal: Option<MemberCondition>) -> Result<Vec<BrokerDescription>, Unavailable> {
         let mut control = self.control.lock();
         let roster = match renewal {
             Some(condition) => {
@@ -347,7 +347,7 @@ impl Writer {
             }
             None => control.announce(None, false)?,
         };
-        let mut members = Description::all(&roster);
+        let mut members = BrokerDescription::all(&roster);
         members.retain(|member| member.writer != self.replicated_state.setup.writer);
         Ok(members)
     }
@@ -400,7 +400,7 @@ impl Writer {
     }
 
     /// Renews this broker's row and measures the journal. If the cluster is halted, this leader ends.
-    pub fn announce(&self, condition: Condition) -> Result<Roster, Unavailable> {
+    pub fn announce(&self, condition: MemberCondition) -> Result<MemberRoster, Unavailable> {
         let mut control = self.control.lock();
         // A row that was withdrawn must not come back.
         if let Some(error) = self.ended.get() {

@@ -2,10 +2,10 @@
 
 use oncelog_engine::{SortedMap, SortedSet};
 
-use crate::members::{Description, Eligibility, PREVIOUS_RELEASE};
+use crate::members::{BrokerDescription, LeadEligibility, PREVIOUS_RELEASE};
 
 /// Returns one sentence for each setting in which the members differ, and for each address that two of them advertise.
-pub fn differences(members: &[Description]) -> Vec<String> {
+pub fn differences(members: &[BrokerDescription]) -> Vec<String> {
     let published: Vec<_> = members.iter().filter_map(|member| Some((member.node, member.settings()?))).collect();
     let keys: SortedSet<&String> = published.iter().flat_map(|(_, settings)| settings.values.keys()).collect();
     let mut found = Vec::new();
@@ -27,8 +27,8 @@ pub fn differences(members: &[Description]) -> Vec<String> {
 }
 
 /// Names a member that is too old to run beside this release, and the step to take.
-pub fn old_member(members: &[Description]) -> Option<String> {
-    let Description { node, release, .. } = members.iter().find(|member| member.is_too_old())?;
+pub fn old_member(members: &[BrokerDescription]) -> Option<String> {
+    let BrokerDescription { node, release, .. } = members.iter().find(|member| member.is_too_old())?;
     let (major, minor) = PREVIOUS_RELEASE;
     Some(format!(
         "node {node} runs oncelog {release}, which is too old to run beside {}: upgrade all brokers to {major}.{minor} \
@@ -38,15 +38,15 @@ pub fn old_member(members: &[Description]) -> Option<String> {
 }
 
 /// Returns one sentence for each member that must not lead, or could not.
-pub fn unfit_members(members: &[Description]) -> Vec<String> {
-    let ineligible = members.iter().filter(|member| member.condition.eligibility != Eligibility::Eligible);
+pub fn unfit_members(members: &[BrokerDescription]) -> Vec<String> {
+    let ineligible = members.iter().filter(|member| member.condition.eligibility != LeadEligibility::Eligible);
     ineligible
         .map(|member| format!("node {} is not ready, because {}", member.node, member.condition.eligibility.as_str()))
         .collect()
 }
 
 /// Clients that are told one address for two node ids may never reach the leader.
-fn shared_addresses(members: &[Description]) -> Vec<String> {
+fn shared_addresses(members: &[BrokerDescription]) -> Vec<String> {
     let mut owners = SortedMap::new();
     let mut found = Vec::new();
     for (node, contact) in members.iter().filter_map(|member| Some((member.node, member.contact.as_ref()?))) {

@@ -5,12 +5,12 @@ pub mod settings;
 
 use std::sync::Arc;
 
-use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::fields::{RowReader, RowWriter};
 
-use crate::Setup;
+use crate::ClusterSetup;
 use crate::journal::format::decode_list;
-use crate::members::settings::Settings;
-use crate::services::backend::{Member, Roster, SharedJournal, Unavailable};
+use crate::members::settings::MemberSettings;
+use crate::services::backend::{MemberRoster, RosterRow, SharedJournal, Unavailable};
 use crate::state::notes::PossibleLoss;
 
 const VERSION: u8 = 1;
@@ -21,7 +21,7 @@ const PREVIOUS_RELEASE: (u32, u32) = (0, 7);
 
 /// A member's row. Later releases may add fields at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Description {
+pub struct BrokerDescription {
     pub node: i32,
     pub writer: i64,
     /// A leader that has died still says so until its row expires.
@@ -32,42 +32,42 @@ pub struct Description {
     pub format: u8,
     pub release: String,
     /// `None` for a command, and for a member that is [too old](Self::is_too_old).
-    pub contact: Option<Contact>,
-    pub condition: Condition,
+    pub contact: Option<MemberContact>,
+    pub condition: MemberCondition,
 }
 
 /// How a member is reached. It stays the same for the life of a process.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Contact {
+pub struct MemberContact {
     pub rack: Option<String>,
     /// The advertised address of each listener, by its name.
-    pub listeners: Vec<(String, Address)>,
-    pub tunnel: Address,
+    pub listeners: Vec<(String, MemberAddress)>,
+    pub tunnel: MemberAddress,
     /// The SHA-256 of the certificate that it presents in tunnels.
     pub certificate: [u8; 32],
     /// It logs no client in once it has not been up to date for this long.
     pub lease_ms: i64,
-    /// `None` for a member that is [too old](Description::is_too_old).
-    pub settings: Option<Arc<Settings>>,
+    /// `None` for a member that is [too old](BrokerDescription::is_too_old).
+    pub settings: Option<Arc<MemberSettings>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Address {
+pub struct MemberAddress {
     pub host: String,
     pub port: u16,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
-pub struct Condition {
-    pub standing: Standing,
+pub struct MemberCondition {
+    pub standing: CacheWarmth,
     /// Whether a follower has not reached the leader yet, or not for long. Clients are not sent to it then.
     pub is_isolated: bool,
     /// How long a follower has last taken to reach the journal's end.
     pub lag_ms: i64,
     /// `None` for a leader.
-    pub served: Option<Served>,
-    pub eligibility: Eligibility,
+    pub served: Option<ServedReads>,
+    pub eligibility: LeadEligibility,
     /// Whether a leader is appending a frame so large that the journal may be silent for longer than a lease.
     pub is_sending: bool,
     pub bucket: BucketAccess,
@@ -98,7 +98,7 @@ impl BucketAccess {
 
 /// Whether a follower's settings let it lead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Eligibility {
+pub enum LeadEligibility {
     #[default]
     Eligible,
     LaxAcls,
@@ -110,7 +110,7 @@ pub enum Eligibility {
     KeepsLess,
 }
 
-impl Eligibility {
+impl LeadEligibility {
     const ALL: [Self; 6] =
         [Self::Eligible, Self::LaxAcls, Self::SharedAddress, Self::Declarations, Self::OldMember, Self::KeepsLess];
 
@@ -133,7 +133,7 @@ impl Eligibility {
 
 /// What a follower does for consumers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Served {
+pub struct ServedReads {
     /// The logs that it follows, because a consumer has read them lately.
     pub partitions: u32,
     /// The size of the records that it has sent since it started.
@@ -141,7 +141,7 @@ pub struct Served {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum Standing {
+pub enum CacheWarmth {
     /// It serves no clients, because it is starting or behind.
     #[default]
     Joining,
@@ -150,7 +150,7 @@ pub enum Standing {
     Warm,
 }
 
-impl Standing {
+impl CacheWarmth {
     const ALL: [Self; 3] = [Self::Joining, Self::Cold, Self::Warm];
 
     pub fn as_str(self) -> &'static str {
@@ -162,12 +162,12 @@ impl Standing {
     }
 }
 
-impl Condition {
+impl MemberCondition {
     /// One word for an operator.
     pub fn as_str(self) -> &'static str {
         if self.eligibility.is_refused() {
             "refused"
-        } else if self.is_isolated && self.standing > Standing::Joining {
+        } else if self.is_isolated && self.standing > CacheWarmth::Joining {
             "isolated"
         } else {
             self.standing.as_str()
@@ -175,78 +175,78 @@ impl Condition {
     }
 }
 
-impl std::fmt::Display for Address {
+impl std::fmt::Display for MemberAddress {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { host, port } = self;
         if host.contains(':') { write!(out, "[{host}]:{port}") } else { write!(out, "{host}:{port}") }
     }
 }
 
-impl Address {
+impl MemberAddress {
     fn is_loopback(&self) -> bool {
         self.host == "localhost" || self.host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
     }
 
-    fn encode(&self, out: &mut Writer) {
+    fn encode(&self, out: &mut RowWriter) {
         out.text(&self.host).raw(&self.port.to_be_bytes());
     }
 
-    fn decode(from: &mut Reader<'_>) -> Option<Self> {
+    fn decode(from: &mut RowReader<'_>) -> Option<Self> {
         Some(Self { host: from.text()?.to_owned(), port: u16::from_be_bytes(from.array()?) })
     }
 }
 
-impl Contact {
-    pub fn listener(&self, name: &str) -> Option<&Address> {
+impl MemberContact {
+    pub fn listener(&self, name: &str) -> Option<&MemberAddress> {
         self.listeners.iter().find(|(own, _)| own == name).map(|(_, address)| address)
     }
 
     /// Returns a listener's name and address that `other` advertises too. A loopback address does not count if clients have
     /// another listener, because every container has `localhost:9092` by default.
-    pub fn clash_with(&self, other: &Self) -> Option<&(String, Address)> {
-        let is_shared = |(_, own): &&(String, Address)| other.listeners.iter().any(|(_, address)| address == own);
+    pub fn clash_with(&self, other: &Self) -> Option<&(String, MemberAddress)> {
+        let is_shared = |(_, own): &&(String, MemberAddress)| other.listeners.iter().any(|(_, address)| address == own);
         let has_own = !self.listeners.iter().all(|listener| is_shared(&listener));
         self.listeners.iter().filter(is_shared).find(|(_, address)| !(has_own && address.is_loopback()))
     }
 
-    fn encode(&self, out: &mut Writer) {
+    fn encode(&self, out: &mut RowWriter) {
         self.tunnel.encode(out.optional_text(self.rack.as_deref()).raw(&self.certificate).i64(self.lease_ms));
         out.count(self.listeners.len());
         self.listeners.iter().for_each(|(name, address)| address.encode(out.text(name)));
     }
 
-    fn decode(from: &mut Reader<'_>) -> Option<Self> {
+    fn decode(from: &mut RowReader<'_>) -> Option<Self> {
         let rack = from.optional_text()?.map(str::to_owned);
         let certificate = from.array()?;
         let lease_ms = from.i64()?;
-        let tunnel = Address::decode(from)?;
-        let listeners = decode_list(from, |from| Some((from.text()?.to_owned(), Address::decode(from)?)))?;
+        let tunnel = MemberAddress::decode(from)?;
+        let listeners = decode_list(from, |from| Some((from.text()?.to_owned(), MemberAddress::decode(from)?)))?;
         Some(Self { rack, listeners, tunnel, certificate, lease_ms, settings: None })
     }
 }
 
-impl Description {
+impl BrokerDescription {
     /// Returns `None` if a newer release has written it in another way.
-    pub fn of(member: &Member) -> Option<Self> {
-        let from = &mut Reader::versioned(&member.body, VERSION)?;
+    pub fn of(member: &RosterRow) -> Option<Self> {
+        let from = &mut RowReader::versioned(&member.body, VERSION)?;
         let leads = from.u8()? != 0;
         let position = from.i64()?;
         let format = from.u8()?;
         let release = from.text()?.to_owned();
         let (contact, condition) = match from.is_empty() {
-            true => (None, Condition::default()),
+            true => (None, MemberCondition::default()),
             false => {
-                let standing = *Standing::ALL.get(usize::from(from.u8()?))?;
+                let standing = *CacheWarmth::ALL.get(usize::from(from.u8()?))?;
                 let is_isolated = from.u8()? != 0;
                 let lag_ms = from.i64()?;
-                let contact = Contact::decode(from)?;
-                let served = from.array().zip(from.array()).map(|(partitions, bytes)| Served {
+                let contact = MemberContact::decode(from)?;
+                let served = from.array().zip(from.array()).map(|(partitions, bytes)| ServedReads {
                     partitions: u32::from_be_bytes(partitions),
                     bytes: u64::from_be_bytes(bytes),
                 });
-                let settings = Settings::decode(from).map(Arc::new);
+                let settings = MemberSettings::decode(from).map(Arc::new);
                 let eligibility =
-                    from.u8().and_then(|at| Eligibility::ALL.get(usize::from(at)).copied()).unwrap_or_default();
+                    from.u8().and_then(|at| LeadEligibility::ALL.get(usize::from(at)).copied()).unwrap_or_default();
                 let is_sending = from.u8().is_some_and(|byte| byte != 0);
                 let bucket =
                     from.u8().and_then(|at| BucketAccess::ALL.get(usize::from(at)).copied()).unwrap_or_default();
@@ -257,7 +257,7 @@ impl Description {
                     .i64()
                     .zip(from.i64())
                     .map(|(since_wall_ms, found_wall_ms)| PossibleLoss { since_wall_ms, found_wall_ms });
-                let condition = Condition {
+                let condition = MemberCondition {
                     standing,
                     is_isolated,
                     lag_ms,
@@ -271,24 +271,24 @@ impl Description {
                     is_recovering: from.u8().is_some_and(|byte| byte != 0),
                     joined_at: from.i64().unwrap_or(0),
                 };
-                (Some(Contact { settings, ..contact }), condition)
+                (Some(MemberContact { settings, ..contact }), condition)
             }
         };
         Some(Self { node: member.node, writer: member.writer, leads, position, format, release, contact, condition })
     }
 
     /// Describes all members. Of those that claim to lead, only the one that has come furthest does.
-    pub fn all(roster: &Roster) -> Vec<Self> {
+    pub fn all(roster: &MemberRoster) -> Vec<Self> {
         let mut all: Vec<Self> = roster.members.iter().filter_map(Self::of).collect();
         let newest = all.iter().filter(|member| member.leads).map(|member| member.position).max();
         for deposed in all.iter_mut().filter(|member| member.leads && Some(member.position) != newest) {
             deposed.leads = false;
-            deposed.condition = Condition::default();
+            deposed.condition = MemberCondition::default();
         }
         all
     }
 
-    pub fn settings(&self) -> Option<&Settings> {
+    pub fn settings(&self) -> Option<&MemberSettings> {
         self.contact.as_ref()?.settings.as_deref()
     }
 
@@ -300,7 +300,7 @@ impl Description {
 
     /// Whether clients can use it.
     pub fn serves(&self) -> bool {
-        self.leads || self.condition.standing > Standing::Joining && !self.condition.is_isolated
+        self.leads || self.condition.standing > CacheWarmth::Joining && !self.condition.is_isolated
     }
 
     /// One word for an operator.
@@ -311,16 +311,16 @@ impl Description {
 
 pub(crate) fn announce(
     journal: &mut dyn SharedJournal,
-    setup: &Setup,
+    setup: &ClusterSetup,
     leads: bool,
     position: i64,
-    condition: Condition,
-) -> Result<Roster, Unavailable> {
-    let mut body = Writer::versioned(VERSION);
+    condition: MemberCondition,
+) -> Result<MemberRoster, Unavailable> {
+    let mut body = RowWriter::versioned(VERSION);
     body.u8(leads.into()).i64(position).u8(setup.format).text(env!("CARGO_PKG_VERSION"));
     if let Some(contact) = &setup.contact {
         contact.encode(body.u8(condition.standing as u8).u8(condition.is_isolated.into()).i64(condition.lag_ms));
-        let Served { partitions, bytes } = condition.served.unwrap_or_default();
+        let ServedReads { partitions, bytes } = condition.served.unwrap_or_default();
         body.raw(&partitions.to_be_bytes()).raw(&bytes.to_be_bytes());
         if let Some(settings) = &contact.settings {
             settings.encode(&mut body);
@@ -331,14 +331,14 @@ pub(crate) fn announce(
             body.i64(condition.joined_at);
         }
     }
-    journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)
+    journal.announce(Some(&RosterRow { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)
 }
 
 pub(crate) fn stopped_row(wall_ms: i64) -> Vec<u8> {
-    Writer::versioned(STOPPED).i64(wall_ms).finish()
+    RowWriter::versioned(STOPPED).i64(wall_ms).finish()
 }
 
 /// Returns the time in a row of a broker that is only registered, by the clock of the leader that has written it.
-pub fn stopped_since(row: &Member) -> Option<i64> {
-    Reader::versioned(&row.body, STOPPED)?.i64()
+pub fn stopped_since(row: &RosterRow) -> Option<i64> {
+    RowReader::versioned(&row.body, STOPPED)?.i64()
 }

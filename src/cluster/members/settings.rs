@@ -1,12 +1,12 @@
 //! The settings that the members of a cluster compare, and the strictness of ACLs that the cluster remembers.
 
 use oncelog_engine::SortedMap;
-use oncelog_engine::fields::{self, Reader};
+use oncelog_engine::fields::{self, RowReader};
 use oncelog_store::StoreError;
 use oncelog_store::names::{ACLS_ENFORCED, ACLS_STRICT};
 
 use crate::journal::format::{Entry, decode_list};
-use crate::journal::writer::Writer;
+use crate::journal::writer::LeaderWriter;
 use crate::state::replicated_state::ReplicatedState;
 
 /// The keys of the values that decide what a principal may do.
@@ -14,7 +14,7 @@ const AUTHORIZATION: &str = "acl.";
 
 /// How strictly a broker enforces ACLs, from the least to the most.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum Strictness {
+pub enum AclStrictness {
     #[default]
     Off,
     /// Everyone may use a resource that has no ACL.
@@ -24,27 +24,27 @@ pub enum Strictness {
 
 /// What a broker publishes of its configuration. It holds no secret, and no name of a user.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Settings {
-    pub strictness: Strictness,
+pub struct MemberSettings {
+    pub strictness: AclStrictness,
     pub transaction_version: i16,
     /// Short texts for an operator, by the setting's key. Two are equal only if the settings are.
     pub values: SortedMap<String, String>,
-    pub logins: Vec<Login>,
+    pub logins: Vec<LoginMethod>,
 }
 
 /// One way in which a client gets a principal on one port.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Login {
-    /// The name of a listener, or [`Login::ADMIN_PORT`].
+pub struct LoginMethod {
+    /// The name of a listener, or [`LoginMethod::ADMIN_PORT`].
     pub port: String,
-    /// A SASL mechanism, [`Login::CERTIFICATE`] or [`Login::ANONYMOUS`].
+    /// A SASL mechanism, [`LoginMethod::CERTIFICATE`] or [`LoginMethod::ANONYMOUS`].
     pub credential: String,
     /// A digest of the settings by which that credential is verified and becomes a name.
     pub terms: String,
     pub needs_certificate: bool,
 }
 
-impl Login {
+impl LoginMethod {
     /// No listener can have this name.
     pub const ADMIN_PORT: &str = "(admin)";
     pub const CERTIFICATE: &str = "certificate";
@@ -58,7 +58,7 @@ impl Login {
     }
 }
 
-impl Strictness {
+impl AclStrictness {
     const ALL: [Self; 3] = [Self::Off, Self::AllowsUnlisted, Self::Strict];
     /// The empty directories that mark a cluster as at least this strict. Earlier releases keep and ignore them.
     const MARKS: [(Self, &str); 2] = [(Self::AllowsUnlisted, ACLS_ENFORCED), (Self::Strict, ACLS_STRICT)];
@@ -78,7 +78,7 @@ impl Strictness {
     }
 }
 
-impl Settings {
+impl MemberSettings {
     /// The key of the default for topics. It has a value only if that is `read_committed`.
     pub const ISOLATION: &str = "topics.isolation_level";
 
@@ -96,30 +96,30 @@ impl Settings {
     /// Whether `leader` would log in every client that this broker logs in with `credential` on `port`. A listener that
     /// the leader lacks is compared with all that it has.
     pub fn logs_in_as(&self, leader: &Self, port: &str, credential: &str) -> bool {
-        let has_port = port == Login::ADMIN_PORT || leader.logins.iter().any(|login| login.port == port);
+        let has_port = port == LoginMethod::ADMIN_PORT || leader.logins.iter().any(|login| login.port == port);
         let is_counterpart =
-            |login: &&Login| if has_port { login.port == port } else { login.port != Login::ADMIN_PORT };
+            |login: &&LoginMethod| if has_port { login.port == port } else { login.port != LoginMethod::ADMIN_PORT };
         let own = self.logins.iter().find(|login| login.port == port && login.credential == credential);
         own.is_some_and(|own| leader.logins.iter().filter(is_counterpart).any(|login| login.admits(own)))
     }
 
-    pub(crate) fn encode(&self, out: &mut fields::Writer) {
+    pub(crate) fn encode(&self, out: &mut fields::RowWriter) {
         out.u8(self.strictness as u8).i16(self.transaction_version).count(self.values.len());
         for (key, value) in &self.values {
             out.text(key).text(value);
         }
         out.count(self.logins.len());
-        for Login { port, credential, terms, needs_certificate } in &self.logins {
+        for LoginMethod { port, credential, terms, needs_certificate } in &self.logins {
             out.text(port).text(credential).text(terms).u8((*needs_certificate).into());
         }
     }
 
-    pub(crate) fn decode(from: &mut Reader<'_>) -> Option<Self> {
-        let strictness = *Strictness::ALL.get(usize::from(from.u8()?))?;
+    pub(crate) fn decode(from: &mut RowReader<'_>) -> Option<Self> {
+        let strictness = *AclStrictness::ALL.get(usize::from(from.u8()?))?;
         let transaction_version = from.i16()?;
         let values = decode_list(from, |from| Some((from.text()?.to_owned(), from.text()?.to_owned())))?;
         let logins = decode_list(from, |from| {
-            Some(Login {
+            Some(LoginMethod {
                 port: from.text()?.to_owned(),
                 credential: from.text()?.to_owned(),
                 terms: from.text()?.to_owned(),
@@ -132,18 +132,18 @@ impl Settings {
 
 impl ReplicatedState {
     /// The least that a broker must enforce in order to lead.
-    pub fn strictness(&self) -> Strictness {
+    pub fn strictness(&self) -> AclStrictness {
         let state = self.state.lock();
-        let marked = Strictness::MARKS.into_iter().rfind(|(_, name)| state.directory.dirs().contains_key(*name));
-        marked.map_or(Strictness::Off, |(level, _)| level)
+        let marked = AclStrictness::MARKS.into_iter().rfind(|(_, name)| state.directory.dirs().contains_key(*name));
+        marked.map_or(AclStrictness::Off, |(level, _)| level)
     }
 }
 
-impl Writer {
+impl LeaderWriter {
     /// Sends the entries after which the cluster is this strict.
-    pub fn set_strictness(&self, strictness: Strictness) -> Result<(), StoreError> {
+    pub fn set_strictness(&self, strictness: AclStrictness) -> Result<(), StoreError> {
         let mut state = self.replicated_state.state.lock();
-        for (level, name) in Strictness::MARKS {
+        for (level, name) in AclStrictness::MARKS {
             let entry = match (state.directory.dirs().contains_key(name), strictness >= level) {
                 (false, true) => Entry::CreateDir(name.to_owned()),
                 (true, false) => Entry::RemoveDir(name.to_owned()),

@@ -1,6 +1,6 @@
 //! Which users and ACLs a restore takes back in time. Access that was revoked must not return unnoticed.
 
-use oncelog_engine::access::{Access, Acl};
+use oncelog_engine::access::{AccessRules, Acl};
 
 /// How the restored state differs from the latest one.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -17,7 +17,7 @@ pub struct AccessChanges {
 }
 
 impl AccessChanges {
-    pub(super) fn between(restored: &Access, latest: &Access) -> Self {
+    pub(super) fn between(restored: &AccessRules, latest: &AccessRules) -> Self {
         let mut changes = Self::default();
         for user in restored.users() {
             let is_current = |(mechanism, credential)| latest.credential(user, mechanism) == Some(credential);
@@ -41,7 +41,7 @@ impl AccessChanges {
 mod tests {
     use oncelog_engine::access::{Operation, PatternType, Permission, ResourceType, ScramCredential, ScramMechanism};
 
-    use super::{Access, AccessChanges, Acl};
+    use super::{AccessChanges, AccessRules, Acl};
 
     fn acl(permission: Permission) -> Acl {
         Acl {
@@ -55,11 +55,11 @@ mod tests {
         }
     }
 
-    fn access(permission: Permission, users: &[(&str, ScramMechanism, u8)]) -> Access {
+    fn access(permission: Permission, users: &[(&str, ScramMechanism, u8)]) -> AccessRules {
         let credential =
             |key| ScramCredential { iterations: 4_096, salt: vec![1], stored_key: vec![key], server_key: vec![key] };
         let users = users.iter().map(|(user, mechanism, key)| ((*user).to_owned(), *mechanism, credential(*key)));
-        Access::of([acl(permission)], users)
+        AccessRules::of([acl(permission)], users)
     }
 
     #[test]

@@ -21,12 +21,12 @@ use crate::checkpoints::manifest::{ListedFile, Manifest};
 use crate::checkpoints::packing::{into_objects, pack};
 use crate::checkpoints::pages::{due_runs, upload_next_runs};
 use crate::journal::follower::first_row;
-use crate::journal::format::{ObjectName, PAGED, Piece, Place, Retained};
+use crate::journal::format::{BucketPlace, ObjectName, PAGED, Piece, RetainedCheckpoint};
 use crate::restore::{LEAP, refused};
-use crate::services::backend::{Halt, Position, SharedJournal, Unavailable};
+use crate::services::backend::{FramePosition, HaltReason, SharedJournal, Unavailable};
 use crate::services::bucket::Bucket;
-use crate::state::spans::{Spans, length};
-use crate::{Progress, Setup, Sizes};
+use crate::state::spans::{ByteSpans, length};
+use crate::{ClusterSetup, ClusterSizes, CommandProgress};
 
 /// How many objects are read and uploaded side by side. Each is in memory meanwhile.
 const UPLOADS: usize = 4;
@@ -34,7 +34,7 @@ const IN_USE: &str = "the database or the bucket's prefix holds a cluster that i
     an empty database and an empty prefix, and start no broker on them before the adoption";
 
 /// A single node's files, which must not change meanwhile. Its `meta.db` must be in the cache, as a replica.
-pub struct Adoption<'a> {
+pub struct NodeAdoption<'a> {
     pub cluster_id: &'a str,
     pub disk: &'a dyn Disk,
     /// Each has the form `directory/name`.
@@ -45,7 +45,7 @@ pub struct Adoption<'a> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Adopted {
+pub struct AdoptedBytes {
     pub bytes: u64,
     /// The part of them that a draft had already.
     pub reused_bytes: u64,
@@ -65,12 +65,16 @@ type FileSize = (Option<usize>, u64);
 type Drafted = SortedMap<(usize, u64), Piece>;
 
 /// After an error it can be repeated.
-pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<'_>)) -> Result<Adopted, StoreError> {
+pub fn adopt(
+    setup: &ClusterSetup,
+    adoption: &NodeAdoption<'_>,
+    progress: &dyn Fn(CommandProgress<'_>),
+) -> Result<AdoptedBytes, StoreError> {
     let mut journal = (setup.connect)();
     let bucket = Bucket::of(setup, adoption.cluster_id);
     let (earlier, draft) = begin_draft(setup, &mut *journal, &bucket)?.unzip();
     let highest = bucket.highest_claim(earlier.unwrap_or_default().number.max(journal.bounds()?.last.number))?;
-    let at = Position { number: highest + LEAP, writer: setup.writer, lap: 0 };
+    let at = FramePosition { number: highest + LEAP, writer: setup.writer, lap: 0 };
 
     let (mut manifest, sizes) = list_files(setup, adoption)?;
     let total = sizes.iter().map(|(_, size)| size).sum();
@@ -78,21 +82,21 @@ pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<
     let next_name = Mutex::new(ObjectName { claim: at.number - 1, counter: 0, writer: setup.writer });
     let draft = draft.into_iter().flat_map(|draft| draft.files).map(|file| (file.path, file.pieces)).collect();
     let uploader = Uploader { setup, adoption, bucket: &bucket, draft, next_name };
-    let mut adopted = Adopted { bytes: 0, reused_bytes: 0 };
+    let mut adopted = AdoptedBytes { bytes: 0, reused_bytes: 0 };
     let mut rest = sizes.as_slice();
     while !rest.is_empty() {
         let files;
         (files, rest) = rest.split_at(next_batch(rest, &setup.sizes));
-        let report = |done| progress(Progress::Bytes { doing: "uploading", done, total });
+        let report = |done| progress(CommandProgress::Bytes { doing: "uploading", done, total });
         uploader.upload_files(files, &mut manifest, &mut adopted, &report)?;
     }
-    progress(Progress::Bytes { doing: "uploading", done: total, total });
+    progress(CommandProgress::Bytes { doing: "uploading", done: total, total });
 
     // Another adoption may have finished meanwhile, and brokers may be serving it.
     begin_draft(setup, &mut *journal, &bucket)?;
     let wall_ms = setup.timing.now().wall_ms;
     let floor = ObjectName { claim: at.number, ..ObjectName::default() };
-    manifest.checkpoints = vec![Retained { at, wall_ms, floor, is_root: true }];
+    manifest.checkpoints = vec![RetainedCheckpoint { at, wall_ms, floor, is_root: true }];
     if let Some(note) = adoption.loss {
         manifest.mark_restored(note);
     }
@@ -106,10 +110,10 @@ pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<
 
 /// Makes sure that the database and the bucket hold nothing but a draft of this cluster, and returns its newest manifest.
 fn begin_draft(
-    setup: &Setup,
+    setup: &ClusterSetup,
     journal: &mut dyn SharedJournal,
     bucket: &Bucket,
-) -> Result<Option<(Position, Manifest)>, StoreError> {
+) -> Result<Option<(FramePosition, Manifest)>, StoreError> {
     let id = bucket.id();
     let folders = Bucket::used_among(&setup.objects, &setup.objects.folders()?)?;
     let newest = bucket.manifests()?.pop().map(|at| bucket.manifest(at).map(|it| (at, it))).transpose()?;
@@ -120,11 +124,11 @@ fn begin_draft(
     }
     let may_begin = folders.is_empty() || bucket.is_draft()?;
     if may_begin {
-        journal.create(id, &first_row(Position::default(), setup.timing.now().wall_ms))?;
+        journal.create(id, &first_row(FramePosition::default(), setup.timing.now().wall_ms))?;
     }
     match journal.identity()?.filter(|identity| identity.id == id).map(|identity| identity.halted) {
-        Some(Some(Halt::Draft)) => {}
-        Some(None) if may_begin && journal.bounds()?.last.number == 0 => journal.halt(&Halt::Draft)?,
+        Some(Some(HaltReason::Draft)) => {}
+        Some(None) if may_begin && journal.bounds()?.last.number == 0 => journal.halt(&HaltReason::Draft)?,
         Some(_) | None => return refused(IN_USE),
     }
     bucket.mark_draft()?;
@@ -132,7 +136,7 @@ fn begin_draft(
 }
 
 /// Returns how many of the first files are uploaded and paged together. That bounds the pieces in memory.
-fn next_batch(files: &[FileSize], sizes: &Sizes) -> usize {
+fn next_batch(files: &[FileSize], sizes: &ClusterSizes) -> usize {
     let mut pieces = 0;
     let is_full = |(_, size): &FileSize| {
         pieces += size.div_ceil(sizes.object_bytes);
@@ -142,7 +146,7 @@ fn next_batch(files: &[FileSize], sizes: &Sizes) -> usize {
 }
 
 /// Returns the manifest without its pieces, and the files that get some. `meta.db` is the last.
-fn list_files(setup: &Setup, adoption: &Adoption<'_>) -> Result<(Manifest, Vec<FileSize>), StoreError> {
+fn list_files(setup: &ClusterSetup, adoption: &NodeAdoption<'_>) -> Result<(Manifest, Vec<FileSize>), StoreError> {
     let mut files = Vec::new();
     let mut sizes = Vec::new();
     let mut dirs = SortedSet::new();
@@ -173,7 +177,7 @@ fn list_files(setup: &Setup, adoption: &Adoption<'_>) -> Result<(Manifest, Vec<F
 
 /// Returns the contents of the files' objects. Files are cut at fixed places, so that one that has grown since the draft
 /// still has most of its pieces.
-fn plan_objects(files: &[FileSize], sizes: &Sizes) -> Vec<Vec<Part>> {
+fn plan_objects(files: &[FileSize], sizes: &ClusterSizes) -> Vec<Vec<Part>> {
     let cut = |&(file, size): &FileSize| {
         let step = sizes.object_bytes;
         (0..size).step_by(as_usize(step)).map(move |at| Part { file, range: at..size.min(at + step) })
@@ -199,10 +203,10 @@ fn read(disk: &dyn Disk, path: &str, range: &Range<u64>, into: &mut Vec<u8>) -> 
 }
 
 struct Uploader<'a> {
-    setup: &'a Setup,
-    adoption: &'a Adoption<'a>,
+    setup: &'a ClusterSetup,
+    adoption: &'a NodeAdoption<'a>,
     bucket: &'a Bucket,
-    draft: SortedMap<String, Arc<Spans<Place>>>,
+    draft: SortedMap<String, Arc<ByteSpans<BucketPlace>>>,
     next_name: Mutex<ObjectName>,
 }
 
@@ -212,7 +216,7 @@ impl Uploader<'_> {
         &self,
         files: &[FileSize],
         manifest: &mut Manifest,
-        adopted: &mut Adopted,
+        adopted: &mut AdoptedBytes,
         report: &dyn Fn(u64),
     ) -> Result<(), StoreError> {
         let sizes = &self.setup.sizes;

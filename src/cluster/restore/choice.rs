@@ -9,21 +9,21 @@ use oncelog_store::StoreError;
 use super::refused;
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::Moment;
-use crate::journal::format::{ObjectName, Retained};
-use crate::services::backend::{Halt, Position};
+use crate::journal::format::{ObjectName, RetainedCheckpoint};
+use crate::services::backend::{FramePosition, HaltReason};
 use crate::services::bucket::Bucket;
 
 pub(super) const TOO_EARLY: &str = "no checkpoint is that old: `oncelog cluster history` lists the available states";
 
 pub(super) struct Manifests {
     /// The retained checkpoints whose manifests are there. The last is `newest`.
-    pub(super) checkpoints: Vec<Retained>,
+    pub(super) checkpoints: Vec<RetainedCheckpoint>,
     /// Those of all manifests, oldest first.
-    pub(super) positions: Vec<Position>,
+    pub(super) positions: Vec<FramePosition>,
     /// The position of the newest manifest.
-    pub(super) highest: Position,
+    pub(super) highest: FramePosition,
     /// The newest checkpoint from which a broker can start.
-    pub(super) newest: Retained,
+    pub(super) newest: RetainedCheckpoint,
 }
 
 /// Turns damage into `None`.
@@ -43,7 +43,7 @@ fn with_whole_meta(bucket: &Bucket, manifest: Manifest) -> Result<Manifest, Stor
 
 /// Garbage collection reads the manifests of the oldest checkpoint and of the roots, so a new list must name none that is
 /// absent. The checkpoint after an absent root keeps that root's objects in its place.
-fn without_absent(listed: Vec<Retained>, positions: &[Position]) -> Vec<Retained> {
+fn without_absent(listed: Vec<RetainedCheckpoint>, positions: &[FramePosition]) -> Vec<RetainedCheckpoint> {
     let mut present = Vec::new();
     let mut follows_absent_root = false;
     for checkpoint in listed {
@@ -51,7 +51,7 @@ fn without_absent(listed: Vec<Retained>, positions: &[Position]) -> Vec<Retained
         let is_present = positions.binary_search(&checkpoint.at).is_ok();
         follows_absent_root = is_root && !is_present;
         if is_present {
-            present.push(Retained { is_root, ..checkpoint });
+            present.push(RetainedCheckpoint { is_root, ..checkpoint });
         }
     }
     present
@@ -60,7 +60,7 @@ fn without_absent(listed: Vec<Retained>, positions: &[Position]) -> Vec<Retained
 impl Manifests {
     pub(super) fn read(bucket: &Bucket) -> Result<Self, StoreError> {
         if bucket.is_draft()? {
-            return refused(Halt::Draft.advice());
+            return refused(HaltReason::Draft.advice());
         }
         let positions = bucket.manifests()?;
         let readable = bucket.newest_whole(&positions, |_, manifest| with_whole_meta(bucket, manifest))?;
@@ -71,12 +71,16 @@ impl Manifests {
         Ok(Self { checkpoints: without_absent(listed, &positions), positions, highest, newest })
     }
 
-    pub(super) fn listed(&self, at: Position) -> Option<Retained> {
+    pub(super) fn listed(&self, at: FramePosition) -> Option<RetainedCheckpoint> {
         self.checkpoints.iter().find(|checkpoint| checkpoint.at == at).copied()
     }
 
     /// Returns the checkpoint at this position, if a broker could start from it.
-    pub(super) fn startable(&self, bucket: &Bucket, at: Position) -> Result<Option<Retained>, StoreError> {
+    pub(super) fn startable(
+        &self,
+        bucket: &Bucket,
+        at: FramePosition,
+    ) -> Result<Option<RetainedCheckpoint>, StoreError> {
         if at >= self.newest.at {
             return Ok(Some(self.newest).filter(|newest| newest.at == at));
         }
@@ -111,7 +115,11 @@ impl Manifests {
     /// Returns the newest checkpoint up to a time of which the bucket has all objects.
     ///
     /// It need not be among `checkpoints`.
-    pub(super) fn newest_whole(&self, bucket: &Bucket, until_wall_ms: i64) -> Result<Option<Retained>, StoreError> {
+    pub(super) fn newest_whole(
+        &self,
+        bucket: &Bucket,
+        until_wall_ms: i64,
+    ) -> Result<Option<RetainedCheckpoint>, StoreError> {
         let mut missing: Option<ObjectName> = None;
         for at in self.positions.iter().rev().filter(|at| **at <= self.newest.at) {
             if self.listed(*at).is_some_and(|listed| listed.wall_ms > until_wall_ms) {
@@ -154,13 +162,13 @@ pub(super) fn choose(bucket: &Bucket, at_wall_ms: i64) -> Result<(Moment, Manife
 
 /// A rescue from which a broker could start.
 pub(super) struct Rescued {
-    pub(super) own: Retained,
+    pub(super) own: RetainedCheckpoint,
 }
 
 impl Rescued {
     /// Whether the rescue has the frame at `at`, and more. All frames from its leader's claim on are that leader's, so one
     /// of another writer among them belongs to a cluster that went on without the rescued frames.
-    pub(super) fn goes_beyond(&self, at: Position) -> bool {
+    pub(super) fn goes_beyond(&self, at: FramePosition) -> bool {
         at.number < self.own.at.number && (at.writer == self.own.at.writer || at.number < self.own.floor.claim)
     }
 }
@@ -173,7 +181,7 @@ pub(super) struct Rescues {
     pub(super) damage: Option<String>,
 }
 
-pub(super) fn find_rescues(bucket: &Bucket, newest: Retained) -> Result<Rescues, StoreError> {
+pub(super) fn find_rescues(bucket: &Bucket, newest: RetainedCheckpoint) -> Result<Rescues, StoreError> {
     let mut found = Rescues::default();
     let mut positions = bucket.rescues()?;
     positions.retain(|at| at.number > newest.at.number || is_in(Bug::StaleRescueRestored));
@@ -181,7 +189,10 @@ pub(super) fn find_rescues(bucket: &Bucket, newest: Retained) -> Result<Rescues,
         match bucket.rescue(at).and_then(|manifest| with_whole_meta(bucket, manifest)) {
             Ok(manifest) => {
                 // Leaders' clocks differ, and `--at` needs times in the order of the states.
-                let in_order = |own: &Retained| Retained { wall_ms: own.wall_ms.max(newest.wall_ms + 1), ..*own };
+                let in_order = |own: &RetainedCheckpoint| RetainedCheckpoint {
+                    wall_ms: own.wall_ms.max(newest.wall_ms + 1),
+                    ..*own
+                };
                 found.newest_whole = manifest.checkpoints.last().map(in_order).map(|own| Rescued { own });
                 break;
             }

@@ -11,17 +11,17 @@ use oncelog_store::StoreError;
 
 use super::plan::{Objections, Plan, missing_advice, not_final};
 use super::roots::Root;
-use super::states::Source;
+use super::states::StateSource;
 use super::survey::Survey;
-use super::{Fenced, LEAP, RestoreRequest, Restored, database, refused};
+use super::{LEAP, RestoreFencing, RestoreRequest, RestoreResult, database, refused};
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::packing::Usage;
 use crate::journal::follower::first_row;
 use crate::journal::format::{ObjectName, Piece};
-use crate::services::backend::{Objects, Unavailable};
+use crate::services::backend::{BucketObjects, Unavailable};
 use crate::services::bucket::Bucket;
-use crate::state::spans::{Span, length};
-use crate::{Progress, Setup};
+use crate::state::spans::{ByteSpan, length};
+use crate::{ClusterSetup, CommandProgress};
 
 /// How many objects are copied side by side. Each is in memory meanwhile.
 const COPIES: usize = 4;
@@ -33,11 +33,11 @@ const TARGET_IN_USE: &str = "the bucket of --into holds something other than an 
 
 /// Returns the plan, and the new cluster's folder.
 pub(super) fn plan<'a>(
-    setup: &'a Setup,
+    setup: &'a ClusterSetup,
     request: RestoreRequest,
-    target: &Arc<dyn Objects>,
+    target: &Arc<dyn BucketObjects>,
     objections: &mut Objections,
-    progress: &'a dyn Fn(Progress<'_>),
+    progress: &'a dyn Fn(CommandProgress<'_>),
 ) -> Result<(Plan<'a>, Bucket), StoreError> {
     if request.is_final {
         objections.raise(not_final("the original can go on beside the copy"))?;
@@ -58,7 +58,7 @@ pub(super) fn plan<'a>(
     }
     let survey = Survey::take(original, None)?;
     let mut plan = Plan::make(setup, survey, RestoreRequest { is_final: false, ..request }, objections, progress)?;
-    plan.outcome.fenced = Fenced::Everybody;
+    plan.outcome.fenced = RestoreFencing::Everybody;
     plan.outcome.undo_wall_ms = None;
     Ok((plan, copy))
 }
@@ -66,11 +66,11 @@ pub(super) fn plan<'a>(
 /// Copies a state of the cluster in `setup`'s bucket to `target`, and starts its journal in `setup`'s database, which must
 /// be empty. A copy that was interrupted goes on where it has stopped.
 pub fn restore_into(
-    setup: &Setup,
+    setup: &ClusterSetup,
     request: RestoreRequest,
-    target: &Arc<dyn Objects>,
-    progress: &dyn Fn(Progress<'_>),
-) -> Result<Restored, StoreError> {
+    target: &Arc<dyn BucketObjects>,
+    progress: &dyn Fn(CommandProgress<'_>),
+) -> Result<RestoreResult, StoreError> {
     let (mut plan, copy) = plan(setup, request, target, &mut Objections::Refuse, progress)?;
     plan.states.unload();
     let original = &plan.states.survey.bucket;
@@ -79,7 +79,7 @@ pub fn restore_into(
     let mut missing_objects = copy_objects(setup, original, &copy, &manifest, progress)?;
     let highest = copy.highest_claim(plan.states.survey.manifests.highest.number)?;
     let number = highest.saturating_add(LEAP);
-    if let Source::Saved(moment) = &plan.chosen.state.source
+    if let StateSource::Saved(moment) = &plan.chosen.state.source
         && moment.has_tail()
     {
         manifest = moment.upload(setup, original, &copy, manifest, number - 1)?;
@@ -90,7 +90,7 @@ pub fn restore_into(
         return refused(missing_advice(missing_objects, ""));
     }
 
-    progress(Progress::Stage("writing the new journal"));
+    progress(CommandProgress::Stage("writing the new journal"));
     manifest.mark_restored(&plan.notes.of_chosen);
     // The copy has no history, so its root can keep the time of its state.
     let root = Root::new(setup, manifest, &[], number, plan.outcome.wall_ms);
@@ -101,7 +101,7 @@ pub fn restore_into(
     if journal.identity()?.is_none_or(|identity| identity.id != copy.id()) {
         return refused(DATABASE_IN_USE);
     }
-    Ok(Restored { cluster_id: copy.id().to_owned(), missing_objects, ..plan.outcome })
+    Ok(RestoreResult { cluster_id: copy.id().to_owned(), missing_objects, ..plan.outcome })
 }
 
 /// An object to copy.
@@ -113,11 +113,11 @@ struct Named {
 
 /// Returns how many objects are missing or wrong in the original.
 fn copy_objects(
-    setup: &Setup,
+    setup: &ClusterSetup,
     original: &Bucket,
     copy: &Bucket,
     manifest: &Manifest,
-    progress: &dyn Fn(Progress<'_>),
+    progress: &dyn Fn(CommandProgress<'_>),
 ) -> Result<usize, StoreError> {
     let piece_pages: Vec<_> = manifest.piece_pages().collect();
     let mut missing = copy_pages(original, copy, manifest)?;
@@ -128,7 +128,7 @@ fn copy_objects(
         let window = original.data_from(first, setup.sizes.listed_objects)?;
         let names = window.names(first);
         let mut objects: SortedMap<ObjectName, Named> = SortedMap::new();
-        let mut add = |Span { range, value }: Span<Piece>| {
+        let mut add = |ByteSpan { range, value }: ByteSpan<Piece>| {
             let named = objects.entry(value.object).or_default();
             named.pieces.push(value);
             named.usage.add(length(&range), &value);
@@ -138,7 +138,7 @@ fn copy_objects(
         copy.each_paged_piece(&piece_pages, &names, &mut add)?;
         done += skip_copied(copy, &mut objects)?;
         for next in objects.into_iter().collect::<Vec<_>>().chunks(COPIES) {
-            progress(Progress::Bytes { doing: "copying", done, total });
+            progress(CommandProgress::Bytes { doing: "copying", done, total });
             let copy_one = |(name, named): &(ObjectName, Named)| copy_object(original, copy, name, &named.pieces);
             for is_copied in original.in_parallel(next, copy_one) {
                 missing += usize::from(!is_copied?);
@@ -147,7 +147,7 @@ fn copy_objects(
         }
         next = window.next;
     }
-    progress(Progress::Bytes { doing: "copying", done: total, total });
+    progress(CommandProgress::Bytes { doing: "copying", done: total, total });
     Ok(missing)
 }
 

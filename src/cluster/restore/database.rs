@@ -3,17 +3,19 @@
 use std::sync::Arc;
 
 use oncelog_store::StoreError;
-use oncelog_store::meta::{Replica, deletes_topic};
+use oncelog_store::meta::{MetaReplica, deletes_topic};
 
 use super::choice::unless_damaged;
 use super::refused;
 use super::replay::Replay;
 use crate::checkpoints::tails::{Deletion, Saved, successor};
-use crate::journal::format::{Entry, Frame, Retained};
-use crate::services::backend::{Bounds, Halt, Objects, Position, Row, SharedJournal, Timeline};
+use crate::journal::format::{Entry, Frame, RetainedCheckpoint};
+use crate::services::backend::{
+    BucketObjects, DatabaseTimeline, FramePosition, FrameRow, HaltReason, JournalBounds, SharedJournal,
+};
 use crate::services::bucket::Bucket;
 use crate::state::replicated_state::ReplicatedState;
-use crate::{FIRST_RETRY_MS, Progress, Setup};
+use crate::{ClusterSetup, CommandProgress, FIRST_RETRY_MS};
 
 pub(super) const LEADING: &str = "a broker is leading this cluster: stop all brokers first";
 /// A resignation is among this many last frames, because a heartbeat or a retry may follow it.
@@ -24,9 +26,9 @@ const WATCHES: usize = 5;
 /// A database that holds the bucket's cluster.
 pub(super) struct Database {
     pub(super) journal: Box<dyn SharedJournal>,
-    bounds: Bounds,
+    bounds: JournalBounds,
     known_format: u8,
-    pub(super) halted: Option<Halt>,
+    pub(super) halted: Option<HaltReason>,
 }
 
 /// What the frames of a replay have shown.
@@ -41,7 +43,7 @@ pub(super) struct Reached {
 }
 
 /// Returns the cluster in the bucket. `id` is that of the database's cluster, if it has one.
-pub(super) fn find_bucket(objects: &Arc<dyn Objects>, id: Option<&String>) -> Result<Bucket, StoreError> {
+pub(super) fn find_bucket(objects: &Arc<dyn BucketObjects>, id: Option<&String>) -> Result<Bucket, StoreError> {
     let folders = objects.folders()?;
     if folders.is_empty() {
         return refused("the bucket is empty, so there is nothing to restore: check cluster.bucket and its prefix");
@@ -68,20 +70,20 @@ pub(super) fn find_bucket(objects: &Arc<dyn Objects>, id: Option<&String>) -> Re
 }
 
 /// Returns the cluster in the bucket, and its database unless that is empty.
-pub(super) fn find_cluster(setup: &Setup) -> Result<(Bucket, Option<Database>), StoreError> {
+pub(super) fn find_cluster(setup: &ClusterSetup) -> Result<(Bucket, Option<Database>), StoreError> {
     let (bucket, database) = find_cluster_in(&setup.objects, (setup.connect)(), setup.format)?;
     Ok((bucket.used_by(setup), database))
 }
 
 /// The same for a command that has no cache.
 pub(super) fn find_cluster_in(
-    objects: &Arc<dyn Objects>,
+    objects: &Arc<dyn BucketObjects>,
     mut journal: Box<dyn SharedJournal>,
     known_format: u8,
 ) -> Result<(Bucket, Option<Database>), StoreError> {
     let Some(identity) = journal.identity()? else { return Ok((find_bucket(objects, None)?, None)) };
-    if identity.halted == Some(Halt::Draft) {
-        return refused(Halt::Draft.advice());
+    if identity.halted == Some(HaltReason::Draft) {
+        return refused(HaltReason::Draft.advice());
     }
     let bucket = find_bucket(objects, Some(&identity.id))?;
     let bounds = journal.bounds()?;
@@ -90,18 +92,18 @@ pub(super) fn find_cluster_in(
 
 impl Database {
     /// The last frame when the command began.
-    pub(super) fn last(&self) -> Position {
+    pub(super) fn last(&self) -> FramePosition {
         self.bounds.last
     }
 
     /// Whether a broker appends within a lease.
     pub(super) fn is_led(
         &mut self,
-        setup: &Setup,
+        setup: &ClusterSetup,
         lease_ms: u64,
-        progress: &dyn Fn(Progress<'_>),
+        progress: &dyn Fn(CommandProgress<'_>),
     ) -> Result<bool, StoreError> {
-        progress(Progress::Stage("checking that no broker leads"));
+        progress(CommandProgress::Stage("checking that no broker leads"));
         for _ in 0..WATCHES {
             setup.timing.pause(lease_ms);
             let asked_mono_ms = setup.timing.now().mono_ms;
@@ -121,16 +123,16 @@ impl Database {
         Ok(self.journal.bounds()?.last != self.bounds.last)
     }
 
-    pub(super) fn contains(&mut self, at: Position) -> Result<bool, StoreError> {
+    pub(super) fn contains(&mut self, at: FramePosition) -> Result<bool, StoreError> {
         Ok(self.journal.contains(at)?)
     }
 
-    pub(super) fn has_trimmed(&self, at: Position) -> bool {
+    pub(super) fn has_trimmed(&self, at: FramePosition) -> bool {
         at.number < self.bounds.first.number
     }
 
     /// Whether the journal has the frame, or has trimmed it.
-    pub(super) fn has_passed(&mut self, at: Position) -> Result<bool, StoreError> {
+    pub(super) fn has_passed(&mut self, at: FramePosition) -> Result<bool, StoreError> {
         Ok(self.has_trimmed(at) || self.contains(at)?)
     }
 
@@ -151,20 +153,20 @@ impl Database {
     }
 
     /// Whether the last leader has vanished with another database, on which it had noted this timeline.
-    pub(super) fn is_in_doubt(&mut self, noted: Timeline) -> Result<bool, StoreError> {
+    pub(super) fn is_in_doubt(&mut self, noted: DatabaseTimeline) -> Result<bool, StoreError> {
         Ok(self.halted.is_none() && self.timeline()? != noted && !self.is_vacant()?)
     }
 
-    pub(super) fn timeline(&mut self) -> Result<Timeline, StoreError> {
+    pub(super) fn timeline(&mut self) -> Result<DatabaseTimeline, StoreError> {
         Ok(self.journal.announce(None, false)?.timeline)
     }
 
     /// A frame is in the table of its predecessor's lap, which is its own or the one before.
-    fn rows_after(&mut self, number: i64) -> Result<Vec<Row>, StoreError> {
+    fn rows_after(&mut self, number: i64) -> Result<Vec<FrameRow>, StoreError> {
         let last = self.bounds.last;
         let mut rows = Vec::new();
         for lap in 0.max(last.lap - 1)..=last.lap {
-            rows.extend(self.journal.read(Position { number, lap, ..last })?);
+            rows.extend(self.journal.read(FramePosition { number, lap, ..last })?);
         }
         Ok(rows)
     }
@@ -179,9 +181,9 @@ impl Database {
 
     /// Appends a claim, so that a leader which has only paused acknowledges nothing more. It has the time of the frames
     /// before it, which a repeated restore must find unchanged.
-    pub(super) fn depose(&mut self, setup: &Setup, reached: Reached) -> Result<(), StoreError> {
+    pub(super) fn depose(&mut self, setup: &ClusterSetup, reached: Reached) -> Result<(), StoreError> {
         let last = self.bounds.last;
-        let at = Position { number: last.number + 1, writer: setup.writer, lap: last.lap };
+        let at = FramePosition { number: last.number + 1, writer: setup.writer, lap: last.lap };
         let Reached { wall_ms, format, .. } = reached;
         let entries = vec![Entry::Claim { node: setup.node, format }];
         let claim = Frame { format, predecessor: last.writer, wall_ms, confirmed: self.bounds.first.number, entries };
@@ -193,7 +195,7 @@ impl Database {
         Ok(())
     }
 
-    pub(super) fn halt(&mut self, halt: &Halt) -> Result<(), StoreError> {
+    pub(super) fn halt(&mut self, halt: &HaltReason) -> Result<(), StoreError> {
         if self.has_grown()? {
             return refused(LEADING);
         }
@@ -208,12 +210,12 @@ impl Database {
     pub(super) fn replay(
         &mut self,
         replicated_state: &ReplicatedState,
-        base: Retained,
+        base: RetainedCheckpoint,
         until_wall_ms: i64,
-        progress: &dyn Fn(Progress<'_>),
+        progress: &dyn Fn(CommandProgress<'_>),
     ) -> Result<Reached, StoreError> {
         let reached = self.apply_frames(replicated_state, base, until_wall_ms, progress);
-        match reached.and_then(|reached| replicated_state.with_replica(Replica::verify).map(|()| reached)) {
+        match reached.and_then(|reached| replicated_state.with_replica(MetaReplica::verify).map(|()| reached)) {
             Err(StoreError::Broken(why)) if replicated_state.has_met_a_bad_entry() => Err(StoreError::damaged(why)),
             reached => reached,
         }
@@ -222,9 +224,9 @@ impl Database {
     fn apply_frames(
         &mut self,
         replicated_state: &ReplicatedState,
-        base: Retained,
+        base: RetainedCheckpoint,
         until_wall_ms: i64,
-        progress: &dyn Fn(Progress<'_>),
+        progress: &dyn Fn(CommandProgress<'_>),
     ) -> Result<Reached, StoreError> {
         let mut replay = Replay::new(replicated_state, &replicated_state.bucket, base);
         let mut end = base.at;
@@ -232,7 +234,7 @@ impl Database {
         let mut last_deletion = None;
         let last = self.bounds.last.number;
         'frames: while end.number < last {
-            progress(Progress::Stage(&format!("reading the journal: frame {}", end.number)));
+            progress(CommandProgress::Stage(&format!("reading the journal: frame {}", end.number)));
             let began = end;
             for row in self.journal.read(end)?.iter().take_while(|row| row.at.number <= last) {
                 let Some(frame) = successor(end, row, self.known_format)? else { break };
@@ -259,7 +261,12 @@ impl Database {
     }
 
     /// Saves the state before a deletion, unless the last leader has.
-    pub(super) fn save_tail(&mut self, bucket: &Bucket, base: Position, deletion: Deletion) -> Result<(), StoreError> {
+    pub(super) fn save_tail(
+        &mut self,
+        bucket: &Bucket,
+        base: FramePosition,
+        deletion: Deletion,
+    ) -> Result<(), StoreError> {
         let mut saved = Saved::of(base);
         let mut is_saved = deletion.is_saved_in(&bucket.tails()?);
         while !is_saved {

@@ -11,19 +11,19 @@ use std::sync::atomic::Ordering;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
-use crate::Sizes;
+use crate::ClusterSizes;
 use crate::checkpoints::cut::{Origin, Part, copy_meta, unreadable, upload};
 use crate::checkpoints::manifest::{ListedFile, Manifest};
 use crate::checkpoints::packing::{into_objects, new_ranges};
-use crate::journal::format::{FileNumber, Retained};
-use crate::journal::writer::Writer;
-use crate::services::backend::Position;
+use crate::journal::format::{FileNumber, RetainedCheckpoint};
+use crate::journal::writer::LeaderWriter;
+use crate::services::backend::FramePosition;
 use crate::state::file::{Content, read_held};
 use crate::state::spans::length;
 
 /// A rescue under way. It never calls the database, and can go on after its leader has ended.
 pub struct EmergencySnapshot {
-    own: Retained,
+    own: RetainedCheckpoint,
     manifest: Manifest,
     /// The contents of the objects that are still to be uploaded.
     objects: Vec<Vec<Part>>,
@@ -31,7 +31,7 @@ pub struct EmergencySnapshot {
 
 impl EmergencySnapshot {
     /// Holds all that the bucket lacks of the confirmed state.
-    pub fn begin(writer: &Writer) -> Result<Self, StoreError> {
+    pub fn begin(writer: &LeaderWriter) -> Result<Self, StoreError> {
         let replicated_state = &writer.replicated_state;
         let mut replica = replicated_state.replica.lock();
         let mut state = replicated_state.state.lock();
@@ -44,7 +44,8 @@ impl EmergencySnapshot {
         let mut objects = copy_meta(replicated_state).map_err(unreadable)?;
         drop(replica);
 
-        let own = Retained { at: confirmed.at, wall_ms: confirmed.wall_ms, floor: writer.floor(), is_root: false };
+        let own =
+            RetainedCheckpoint { at: confirmed.at, wall_ms: confirmed.wall_ms, floor: writer.floor(), is_root: false };
         let mut manifest =
             Manifest { format: confirmed.format, checkpoints: vec![own], next_file, ..Manifest::default() };
         let mut parts = Vec::new();
@@ -62,13 +63,13 @@ impl EmergencySnapshot {
     }
 
     /// The last frame that it includes.
-    pub fn at(&self) -> Position {
+    pub fn at(&self) -> FramePosition {
         self.own.at
     }
 
     /// Uploads the next objects, or at last the manifest, and returns whether the rescue is in the bucket. After `Busy` the
     /// step can be repeated.
-    pub fn step(&mut self, writer: &Writer) -> Result<bool, StoreError> {
+    pub fn step(&mut self, writer: &LeaderWriter) -> Result<bool, StoreError> {
         if self.objects.is_empty() {
             writer
                 .replicated_state
@@ -102,7 +103,7 @@ fn list_file(
     path: String,
     number: FileNumber,
     content: &Content,
-    sizes: &Sizes,
+    sizes: &ClusterSizes,
 ) -> Result<Vec<Part>, StoreError> {
     let mut inline = Vec::new();
     let mut parts = Vec::new();

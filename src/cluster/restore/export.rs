@@ -8,31 +8,31 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_store::StoreError;
-use oncelog_store::disk::{Disk, File, Outsiders};
-use oncelog_store::meta::Replica;
+use oncelog_store::disk::{Disk, ExcludedOutsiders, File};
+use oncelog_store::meta::MetaReplica;
 use oncelog_store::names::{DAMAGE_DIR, LOSS_NOTES, META};
 
 use crate::cache::chunks::as_usize;
 use crate::cache::downloads::Priority;
 use crate::checkpoints::cut::Origin;
-use crate::journal::evidence::Evidence;
-use crate::journal::follower::Follower;
+use crate::journal::evidence::JournalEvidence;
+use crate::journal::follower::JournalFollower;
 use crate::restore::choice::choose;
 use crate::restore::database::find_bucket;
 use crate::restore::refused;
-use crate::services::backend::Halt;
+use crate::services::backend::HaltReason;
 use crate::services::bucket::Bucket;
-use crate::state::file::{ReplicatedFile, Source, read_held};
+use crate::state::file::{ByteLocation, ReplicatedFile, read_held};
 use crate::state::replicated_state::ReplicatedState;
-use crate::state::spans::{Span, Spans, length};
-use crate::{Progress, Setup};
+use crate::state::spans::{ByteSpan, ByteSpans, length};
+use crate::{ClusterSetup, CommandProgress};
 
 /// Pieces are downloaded side by side, and are in memory meanwhile: this many, or as many as fill so many objects.
 const DOWNLOADS: usize = 64;
 const DOWNLOADED_OBJECTS: u64 = 4;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Exported {
+pub struct ExportedBackup {
     pub cluster_id: String,
     /// The time whose state the files hold.
     pub wall_ms: i64,
@@ -43,16 +43,16 @@ pub struct Exported {
 /// Writes all that was acknowledged before the call into the empty directory `to`, or else the last saved state up to
 /// `at_wall_ms`, for which the bucket alone is enough. It fails if an object is gone.
 pub fn export(
-    setup: &Setup,
+    setup: &ClusterSetup,
     at_wall_ms: Option<i64>,
     to: &dyn Disk,
-    progress: &dyn Fn(Progress<'_>),
-) -> Result<Exported, StoreError> {
+    progress: &dyn Fn(CommandProgress<'_>),
+) -> Result<ExportedBackup, StoreError> {
     let (replicated_state, wall_ms) = match at_wall_ms {
         Some(at_wall_ms) => at_checkpoint(setup, at_wall_ms)?,
         None => at_present(setup, progress)?,
     };
-    replicated_state.with_replica(Replica::verify)?;
+    replicated_state.with_replica(MetaReplica::verify)?;
     let unwritten = |error| StoreError::from_write("the export", &error);
     copy_meta(setup, to).map_err(unwritten)?;
 
@@ -72,7 +72,7 @@ pub fn export(
     let mut done = 0;
     let mut next = Vec::new();
     let mut copy_next = |next: &mut Vec<Part>| {
-        progress(Progress::Bytes { doing: "downloading", done, total });
+        progress(CommandProgress::Bytes { doing: "downloading", done, total });
         done += next.iter().map(|part| length(&part.range)).sum::<u64>();
         replicated_state
             .in_parallel(std::mem::take(next), |part| part.copy(&replicated_state.bucket))
@@ -94,35 +94,41 @@ pub fn export(
         }
     }
     copy_next(&mut next)?;
-    progress(Progress::Bytes { doing: "downloading", done: total, total });
+    progress(CommandProgress::Bytes { doing: "downloading", done: total, total });
     let paths = std::iter::once(META.to_owned()).chain(files.into_iter().map(|(path, _)| path)).collect();
-    Ok(Exported { cluster_id: replicated_state.cluster_id().to_owned(), wall_ms, paths })
+    Ok(ExportedBackup { cluster_id: replicated_state.cluster_id().to_owned(), wall_ms, paths })
 }
 
-fn at_checkpoint(setup: &Setup, at_wall_ms: i64) -> Result<(Arc<ReplicatedState>, i64), StoreError> {
+fn at_checkpoint(setup: &ClusterSetup, at_wall_ms: i64) -> Result<(Arc<ReplicatedState>, i64), StoreError> {
     let bucket = find_bucket(&setup.objects, None)?.used_by(setup);
     let (moment, manifest) = choose(&bucket, at_wall_ms)?;
     Ok((Arc::new(moment.load(setup, &bucket, manifest)?), moment.wall_ms))
 }
 
 /// A follower's repair would write to the database, so the first error ends this.
-fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<ReplicatedState>, i64), StoreError> {
+fn at_present(
+    setup: &ClusterSetup,
+    progress: &dyn Fn(CommandProgress<'_>),
+) -> Result<(Arc<ReplicatedState>, i64), StoreError> {
     let mut journal = (setup.connect)();
     let Some(identity) = journal.identity()? else {
         return refused("the database holds no cluster: check cluster.database, or choose a checkpoint with --at");
     };
-    if identity.halted == Some(Halt::Draft) {
-        return refused(Halt::Draft.advice());
+    if identity.halted == Some(HaltReason::Draft) {
+        return refused(HaltReason::Draft.advice());
     }
-    let evidence = Evidence::read(&Bucket::of(setup, &identity.id))?;
+    let evidence = JournalEvidence::read(&Bucket::of(setup, &identity.id))?;
     let wall_ms = setup.timing.now().wall_ms;
     let last = journal.bounds()?.last.number;
     if let Some(behind) = evidence.compare(&mut *journal)?.filter(|_| identity.halted.is_none()) {
         return refused(format!("{behind}. An export with --at needs only the bucket"));
     }
-    let mut follower = Follower::start(setup)?;
+    let mut follower = JournalFollower::start(setup)?;
     while follower.last_read().number < last {
-        progress(Progress::Stage(&format!("reading the journal: {} frames left", last - follower.last_read().number)));
+        progress(CommandProgress::Stage(&format!(
+            "reading the journal: {} frames left",
+            last - follower.last_read().number
+        )));
         if follower.poll()?.frames == 0 {
             return refused("the journal has changed while it was read: try again");
         }
@@ -131,13 +137,13 @@ fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Rep
     follower.into_last_read().map(|replicated_state| (replicated_state, wall_ms))
 }
 
-fn copy_meta(setup: &Setup, to: &dyn Disk) -> io::Result<()> {
+fn copy_meta(setup: &ClusterSetup, to: &dyn Disk) -> io::Result<()> {
     let name = Path::new(META);
     let mut bytes = vec![0; as_usize(setup.sizes.object_bytes)];
     let mut at = 0;
     let from = setup.cache.open(name)?;
     let copy = to.create(name)?;
-    to.make_private(name, Outsiders::OthersAndGroup)?;
+    to.make_private(name, ExcludedOutsiders::OthersAndGroup)?;
     loop {
         match from.read_at(&mut bytes, at)? {
             0 => return Ok(()),
@@ -164,16 +170,16 @@ impl Part {
         to: &Arc<dyn File>,
     ) -> io::Result<Option<Self>> {
         let (end, from) = match replicated.locate(at)? {
-            Source::Local(local, end) => {
-                let mut held = Spans::default();
+            ByteLocation::Local(local, end) => {
+                let mut held = ByteSpans::default();
                 held.put(at..end, local);
                 (end, Origin::Held(held))
             }
-            Source::Bucket(span, _) => {
-                let Span { range, value } = replicated_state.piece_at(&span, at, Priority::Sequential)?;
+            ByteLocation::Bucket(span, _) => {
+                let ByteSpan { range, value } = replicated_state.piece_at(&span, at, Priority::Sequential)?;
                 (range.end, Origin::Piece(value))
             }
-            Source::End => return Ok(None),
+            ByteLocation::End => return Ok(None),
         };
         Ok(Some(Self { range: at..end, from, to: Arc::clone(to) }))
     }

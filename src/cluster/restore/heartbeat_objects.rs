@@ -12,8 +12,8 @@ use oncelog_engine::fields;
 use oncelog_store::StoreError;
 
 use crate::journal::format::{ObjectName, seal, unseal};
-use crate::journal::writer::Writer;
-use crate::services::backend::{Position, Unavailable};
+use crate::journal::writer::LeaderWriter;
+use crate::services::backend::{FramePosition, Unavailable};
 
 const VERSION: u8 = 1;
 const SHORTEST_PERIOD_MS: i64 = 1_000;
@@ -23,12 +23,12 @@ const TAKE_OVER_LEASES: i64 = 4;
 
 /// The settings of a leader that say how soon the bucket shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Pace {
+pub struct LeaderPace {
     pub checkpoint_interval_ms: i64,
     pub lease_ms: i64,
 }
 
-impl Pace {
+impl LeaderPace {
     /// The pause between two signs.
     pub fn period_ms(self) -> i64 {
         self.checkpoint_interval_ms.clamp(SHORTEST_PERIOD_MS, LONGEST_PERIOD_MS)
@@ -45,9 +45,9 @@ impl Pace {
 pub struct HeartbeatObject {
     pub node: i32,
     /// Its last confirmed frame.
-    pub at: Position,
+    pub at: FramePosition,
     pub wall_ms: i64,
-    pub pace: Pace,
+    pub pace: LeaderPace,
     /// Whether it has not reached its database for a lease.
     pub is_cut_off: bool,
     /// The number of its last frame that has changed a file or a row. Earlier releases do not say it.
@@ -55,14 +55,14 @@ pub struct HeartbeatObject {
 }
 
 /// The checksum covers the name.
-fn place(name: ObjectName) -> Position {
-    Position { number: name.claim, writer: name.writer, lap: name.counter }
+fn place(name: ObjectName) -> FramePosition {
+    FramePosition { number: name.claim, writer: name.writer, lap: name.counter }
 }
 
 impl HeartbeatObject {
     /// Whether the state at this position had all that was acknowledged when the sign was given. A leader that is cut off
     /// cannot know that, because another may have taken over.
-    pub(crate) fn is_unchanged_since(&self, at: Position) -> bool {
+    pub(crate) fn is_unchanged_since(&self, at: FramePosition) -> bool {
         !self.is_cut_off && at.writer == self.at.writer && self.last_change.is_some_and(|number| number <= at.number)
     }
 
@@ -72,7 +72,7 @@ impl HeartbeatObject {
     }
 
     fn encode(&self, name: ObjectName) -> Bytes {
-        let mut out = fields::Writer::versioned(VERSION);
+        let mut out = fields::RowWriter::versioned(VERSION);
         out.i32(self.node).i64(self.at.number).i64(self.at.writer).i64(self.at.lap).i64(self.wall_ms);
         out.i64(self.pace.checkpoint_interval_ms).i64(self.pace.lease_ms).u8(self.is_cut_off.into());
         if let Some(number) = self.last_change {
@@ -85,9 +85,9 @@ impl HeartbeatObject {
         unseal(bytes, place(name), VERSION, &|| format!("the sign {name} in the bucket"), |_, mut from| {
             Some(Self {
                 node: from.i32()?,
-                at: Position { number: from.i64()?, writer: from.i64()?, lap: from.i64()? },
+                at: FramePosition { number: from.i64()?, writer: from.i64()?, lap: from.i64()? },
                 wall_ms: from.i64()?,
-                pace: Pace { checkpoint_interval_ms: from.i64()?, lease_ms: from.i64()? },
+                pace: LeaderPace { checkpoint_interval_ms: from.i64()?, lease_ms: from.i64()? },
                 is_cut_off: from.u8()? != 0,
                 last_change: from.i64(),
             })
@@ -95,7 +95,7 @@ impl HeartbeatObject {
     }
 }
 
-impl Writer {
+impl LeaderWriter {
     /// Whether the bucket has a sign of a leader that came after this one.
     pub fn has_later_sign(&self) -> Result<bool, Unavailable> {
         Ok(self.replicated_state.bucket.signs()?.iter().any(|name| name.claim > self.floor().claim))
@@ -104,23 +104,23 @@ impl Writer {
 
 /// Writes the signs of one leader.
 pub struct HeartbeatWriter {
-    pace: Pace,
+    pace: LeaderPace,
     next_counter: i64,
     /// The sign that the next one replaces.
     last: Option<ObjectName>,
 }
 
 impl HeartbeatWriter {
-    pub fn new(pace: Pace) -> Self {
+    pub fn new(pace: LeaderPace) -> Self {
         Self { pace, next_counter: 0, last: None }
     }
 
-    pub fn pace(&self) -> Pace {
+    pub fn pace(&self) -> LeaderPace {
         self.pace
     }
 
     /// Puts the next sign, and then deletes the one before. Garbage collection deletes what a failure leaves.
-    pub fn sign(&mut self, writer: &Writer, is_cut_off: bool) -> Result<(), Unavailable> {
+    pub fn sign(&mut self, writer: &LeaderWriter, is_cut_off: bool) -> Result<(), Unavailable> {
         let replicated_state = &writer.replicated_state;
         let name = ObjectName { counter: self.next_counter, ..writer.floor() };
         self.next_counter += 1;

@@ -7,9 +7,9 @@ use super::RescueUse;
 use super::choice::{find_rescues, unless_damaged};
 use super::plan::FORKED;
 use super::receipt::{Earlier, Provenance, Receipt};
-use super::states::{Source, State, States};
-use crate::journal::format::Retained;
-use crate::services::backend::Position;
+use super::states::{SavedState, StateSource, States};
+use crate::journal::format::RetainedCheckpoint;
+use crate::services::backend::FramePosition;
 
 const OTHER_HISTORY: &str = "the database's frames, which do not continue the bucket's newest checkpoint";
 
@@ -36,7 +36,7 @@ impl Damage {
 }
 
 pub(super) struct Latest {
-    pub(super) state: State,
+    pub(super) state: SavedState,
     pub(super) provenance: Provenance,
     /// What no earlier restore has given up already.
     pub(super) damage: Vec<Damage>,
@@ -48,7 +48,7 @@ pub(super) struct Latest {
 
 #[derive(Clone, Copy)]
 pub(super) struct UnusedRoot {
-    pub(super) own: Retained,
+    pub(super) own: RetainedCheckpoint,
     pub(super) earlier: Option<Earlier>,
 }
 
@@ -90,7 +90,7 @@ impl Latest {
         let has_run = survey.sign_names.last().is_some_and(|sign| sign.claim > root.at.number)
             || !survey.bucket.times_before_deletions(&[root])?.is_empty();
         let is_alone = found.rescue == RescueUse::None && found.given_up.is_empty() && !has_run;
-        if !(root.is_root && is_alone && self.state.source == Source::checkpoint(root)) {
+        if !(root.is_root && is_alone && self.state.source == StateSource::checkpoint(root)) {
             return Ok(());
         }
         let Some(bytes) = survey.bucket.receipt(root.at)? else { return Ok(()) };
@@ -99,7 +99,9 @@ impl Latest {
         // Without that restore's database, brokers may have run whose signs have not reached the bucket.
         let has_database = found.has_journal || survey.database.as_ref().is_some_and(|it| it.halted.is_some());
         if checkpoint != root {
-            let Some(state) = unless_damaged(states.examine(Source::checkpoint(checkpoint)))? else { return Ok(()) };
+            let Some(state) = unless_damaged(states.examine(StateSource::checkpoint(checkpoint)))? else {
+                return Ok(());
+            };
             self.state = state;
         }
         self.provenance =
@@ -111,7 +113,7 @@ impl Latest {
 
 impl Search<'_, '_> {
     /// Returns the state with the position of its last frame.
-    fn run(&mut self) -> Result<(State, Position), StoreError> {
+    fn run(&mut self) -> Result<(SavedState, FramePosition), StoreError> {
         let newest = self.states.survey.manifests.newest;
         let rescues = find_rescues(&self.states.survey.bucket, newest)?;
         let mut rescued = rescues.newest_whole;
@@ -134,9 +136,9 @@ impl Search<'_, '_> {
             (Some(found), _) => found,
             (None, Some(rescued)) => {
                 self.rescue = RescueUse::Used;
-                (self.states.examine(Source::Rescue(rescued.own))?, rescued.own.at)
+                (self.states.examine(StateSource::Rescue(rescued.own))?, rescued.own.at)
             }
-            (None, None) => (self.states.examine(Source::checkpoint(newest))?, newest.at),
+            (None, None) => (self.states.examine(StateSource::checkpoint(newest))?, newest.at),
         };
         if self.rescue == RescueUse::None && self.states.survey.has_waiting_rescue()? {
             self.rescue = RescueUse::PassedOver(FORKED);
@@ -146,15 +148,15 @@ impl Search<'_, '_> {
     }
 
     /// Returns `None` if the journal is damaged.
-    fn end_of_journal(&mut self, last: Position) -> Result<Option<State>, StoreError> {
+    fn end_of_journal(&mut self, last: FramePosition) -> Result<Option<SavedState>, StoreError> {
         let newest = self.states.survey.manifests.newest;
         match self.states.follow_journal(i64::MAX) {
             // The frames after an earlier checkpoint can lead to the newest one, and have what its objects lack.
             Ok(Some(found)) if last != newest.at || self.lacks_objects(newest)? => {
                 // Leaders' clocks differ, and `--at` needs times in the order of the states.
-                Ok(Some(State { wall_ms: found.state.wall_ms.max(newest.wall_ms + 1), ..found.state }))
+                Ok(Some(SavedState { wall_ms: found.state.wall_ms.max(newest.wall_ms + 1), ..found.state }))
             }
-            Ok(_) => self.states.examine(Source::checkpoint(newest)).map(Some),
+            Ok(_) => self.states.examine(StateSource::checkpoint(newest)).map(Some),
             Err(error @ StoreError::Damaged(_)) => {
                 self.damage.push(Damage::Journal(error.to_string()));
                 Ok(None)
@@ -163,12 +165,12 @@ impl Search<'_, '_> {
         }
     }
 
-    fn lacks_objects(&mut self, checkpoint: Retained) -> Result<bool, StoreError> {
-        Ok(self.states.examine(Source::checkpoint(checkpoint))?.missing_objects > 0)
+    fn lacks_objects(&mut self, checkpoint: RetainedCheckpoint) -> Result<bool, StoreError> {
+        Ok(self.states.examine(StateSource::checkpoint(checkpoint))?.missing_objects > 0)
     }
 
     /// A damaged checkpoint or rescue does not matter if the state at `latest` goes as far.
-    fn note_damage(&mut self, latest: Position, of_rescue: Option<String>) -> Result<(), StoreError> {
+    fn note_damage(&mut self, latest: FramePosition, of_rescue: Option<String>) -> Result<(), StoreError> {
         let survey = &mut self.states.survey;
         let highest = survey.manifests.highest;
         let mut is_passed = highest.number <= latest.number;
@@ -196,7 +198,7 @@ impl Search<'_, '_> {
 }
 
 /// Returns the time of the last sign or frame that shows more than the state at `latest` has.
-fn led_beyond(states: &mut States<'_>, latest: Position) -> Result<Option<i64>, StoreError> {
+fn led_beyond(states: &mut States<'_>, latest: FramePosition) -> Result<Option<i64>, StoreError> {
     let survey = &mut states.survey;
     let mut wall_ms = None;
     if let Some(sign) = survey.sign {

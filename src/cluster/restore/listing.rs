@@ -8,8 +8,8 @@ use super::choice::{find_rescues, unless_damaged};
 use super::database::{find_bucket, find_cluster_in};
 use super::survey::Survey;
 use crate::checkpoints::tails::reaches;
-use crate::journal::format::{FORMAT, Retained};
-use crate::services::backend::{Objects, SharedJournal};
+use crate::journal::format::{FORMAT, RetainedCheckpoint};
+use crate::services::backend::{BucketObjects, SharedJournal};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ReachableKind {
@@ -25,22 +25,22 @@ pub enum ReachableKind {
 
 /// `--at` reaches every time from the first to the last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Reachable {
+pub struct ReachableState {
     pub last_wall_ms: i64,
     pub first_wall_ms: i64,
     pub kind: ReachableKind,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reachables {
+pub struct ReachableStates {
     pub cluster_id: String,
     /// Oldest first.
-    pub states: Vec<Reachable>,
+    pub states: Vec<ReachableState>,
     /// The time of the newest checkpoint or rescue of which the bucket has all objects.
     pub whole_wall_ms: Option<i64>,
 }
 
-impl Reachable {
+impl ReachableState {
     fn at(wall_ms: i64, kind: ReachableKind) -> Self {
         Self { first_wall_ms: wall_ms, last_wall_ms: wall_ms, kind }
     }
@@ -48,9 +48,9 @@ impl Reachable {
 
 /// Lists the states of the cluster in the bucket, and those that its database adds.
 pub fn reachable_states(
-    objects: &Arc<dyn Objects>,
+    objects: &Arc<dyn BucketObjects>,
     journal: Option<Box<dyn SharedJournal>>,
-) -> Result<Reachables, StoreError> {
+) -> Result<ReachableStates, StoreError> {
     let (bucket, database) = match journal {
         Some(journal) => find_cluster_in(objects, journal, FORMAT)?,
         None => (find_bucket(objects, None)?, None),
@@ -60,36 +60,42 @@ pub fn reachable_states(
     let tails = reaches(&survey.bucket.tails()?);
     for checkpoint in &survey.manifests.checkpoints {
         let kind = if checkpoint.is_root { ReachableKind::Root } else { ReachableKind::Checkpoint };
-        states.push(Reachable::at(checkpoint.wall_ms, kind));
+        states.push(ReachableState::at(checkpoint.wall_ms, kind));
         if let Some(&last_wall_ms) = tails.get(&checkpoint.at.number).filter(|reach| **reach > checkpoint.wall_ms) {
-            states.push(Reachable { first_wall_ms: checkpoint.wall_ms, last_wall_ms, kind: ReachableKind::Tail });
+            states.push(ReachableState { first_wall_ms: checkpoint.wall_ms, last_wall_ms, kind: ReachableKind::Tail });
         }
     }
     let usable = usable_rescue(&survey)?;
     for own in survey.rescues()? {
         let own = usable.filter(|usable| usable.at == own.at).unwrap_or(own);
-        states.push(Reachable::at(own.wall_ms, ReachableKind::Rescue));
+        states.push(ReachableState::at(own.wall_ms, ReachableKind::Rescue));
     }
     let whole_wall_ms = newest_whole(&survey)?.map(|whole| whole.wall_ms);
     let is_unlisted = |wall_ms: &i64| !states.iter().any(|state| state.first_wall_ms == *wall_ms);
-    states.extend(whole_wall_ms.filter(is_unlisted).map(|wall_ms| Reachable::at(wall_ms, ReachableKind::Checkpoint)));
+    states.extend(
+        whole_wall_ms.filter(is_unlisted).map(|wall_ms| ReachableState::at(wall_ms, ReachableKind::Checkpoint)),
+    );
     states.sort();
-    Ok(Reachables { cluster_id: survey.bucket.id().to_owned(), states, whole_wall_ms })
+    Ok(ReachableStates { cluster_id: survey.bucket.id().to_owned(), states, whole_wall_ms })
 }
 
-fn of_journal(survey: &mut Survey) -> Result<Option<Reachable>, StoreError> {
+fn of_journal(survey: &mut Survey) -> Result<Option<ReachableState>, StoreError> {
     let last_wall_ms = survey.database.as_mut().map(|database| database.last_wall_ms()).transpose()?.flatten();
     for at in survey.bases_in_journal()? {
         if let Some((base, last_wall_ms)) = survey.manifests.startable(&survey.bucket, at)?.zip(last_wall_ms) {
             let last_wall_ms = last_wall_ms.max(base.wall_ms);
-            return Ok(Some(Reachable { first_wall_ms: base.wall_ms, last_wall_ms, kind: ReachableKind::Journal }));
+            return Ok(Some(ReachableState {
+                first_wall_ms: base.wall_ms,
+                last_wall_ms,
+                kind: ReachableKind::Journal,
+            }));
         }
     }
     Ok(None)
 }
 
 /// Returns the rescue that a restore would take for the latest state.
-fn usable_rescue(survey: &Survey) -> Result<Option<Retained>, StoreError> {
+fn usable_rescue(survey: &Survey) -> Result<Option<RetainedCheckpoint>, StoreError> {
     let newest = survey.manifests.newest;
     let of_database = survey.database.as_ref().filter(|_| survey.is_continued).map(|database| database.last());
     let rescued = find_rescues(&survey.bucket, newest)?.newest_whole;
@@ -98,7 +104,7 @@ fn usable_rescue(survey: &Survey) -> Result<Option<Retained>, StoreError> {
 }
 
 /// Returns the newest rescue or checkpoint of which the bucket has all objects.
-pub(super) fn newest_whole(survey: &Survey) -> Result<Option<Retained>, StoreError> {
+pub(super) fn newest_whole(survey: &Survey) -> Result<Option<RetainedCheckpoint>, StoreError> {
     let bucket = &survey.bucket;
     if let Some(own) = usable_rescue(survey)?
         && let Some(manifest) = unless_damaged(bucket.rescue(own.at))?

@@ -8,7 +8,7 @@ use crate::state::replicated_state::ReplicatedState;
 
 /// The records that a partition loses.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Loss {
+pub struct PartitionLoss {
     /// The name of its directory.
     pub partition: String,
     pub bytes: u64,
@@ -34,7 +34,7 @@ pub(super) fn of_replicated_state(replicated_state: &ReplicatedState) -> Segment
 }
 
 /// Counts what lies beyond the end of each earlier log. Segments before its last one can only have been compacted.
-pub(super) fn between(earlier: &Segments, later: &Segments) -> Vec<Loss> {
+pub(super) fn between(earlier: &Segments, later: &Segments) -> Vec<PartitionLoss> {
     let mut losses = Vec::new();
     for (partition, segments) in later.iter() {
         let end = earlier.get(partition).and_then(|segments| segments.iter().next_back());
@@ -45,7 +45,7 @@ pub(super) fn between(earlier: &Segments, later: &Segments) -> Vec<Loss> {
         };
         let bytes = segments.iter().map(new_bytes).sum();
         if bytes > 0 {
-            losses.push(Loss { partition: partition.clone(), bytes });
+            losses.push(PartitionLoss { partition: partition.clone(), bytes });
         }
     }
     losses

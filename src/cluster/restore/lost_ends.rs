@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_engine::log::loss::{Certainty, LossNote};
+use oncelog_engine::log::loss::{EndCertainty, LossNote};
 use oncelog_store::disk::Disk;
 use oncelog_store::log::last_write;
 use oncelog_store::names::LOSS_NOTES;
@@ -12,12 +12,12 @@ use oncelog_store::{StoreError, restored};
 
 use super::choice::unless_damaged;
 use super::latest::Latest;
-use super::states::{Source, State, States};
+use super::states::{SavedState, StateSource, States};
 use super::{RescueUse, RestoreRequest, refused};
-use crate::Progress;
-use crate::cache::view::View;
-use crate::services::backend::Halt;
-use crate::state::notes::Doubt;
+use crate::CommandProgress;
+use crate::cache::view::CachedLogView;
+use crate::services::backend::HaltReason;
+use crate::state::notes::TakeoverDoubt;
 use crate::state::replicated_state::ReplicatedState;
 
 /// After a week without a restore, a fail-over that was in doubt counts as one without a loss.
@@ -32,7 +32,7 @@ pub(super) struct Notes {
 /// The loss is unknown if its note cannot be read, or if an earlier release has set the mark without one.
 pub(super) fn notes_in(replicated_state: &Arc<ReplicatedState>) -> Vec<LossNote> {
     let is_marked = replicated_state.is_marked_restored();
-    match restored::notes(&View::for_reading(replicated_state, LOSS_NOTES)) {
+    match restored::notes(&CachedLogView::for_reading(replicated_state, LOSS_NOTES)) {
         Ok(notes) if !(is_marked && notes.is_empty()) => notes,
         Ok(_) | Err(_) => vec![LossNote::unknown(0)],
     }
@@ -41,7 +41,7 @@ pub(super) fn notes_in(replicated_state: &Arc<ReplicatedState>) -> Vec<LossNote>
 pub(super) fn notes(
     states: &mut States<'_>,
     latest: &Latest,
-    chosen: &State,
+    chosen: &SavedState,
     request: RestoreRequest,
 ) -> Result<Notes, StoreError> {
     let is_unknown = |name: &&String| chosen.topics.iter().all(|topic| topic.name.as_str() != *name);
@@ -50,9 +50,9 @@ pub(super) fn notes(
     }
     let now_ms = states.setup.timing.now().wall_ms;
     // A leader that only warns of a doubt leaves no gaps, and advises a restore if commits may be lost.
-    let is_open = |doubt: &Doubt| !doubt.fences && now_ms.saturating_sub(doubt.since_wall_ms) < DOUBT_MS;
+    let is_open = |doubt: &TakeoverDoubt| !doubt.fences && now_ms.saturating_sub(doubt.since_wall_ms) < DOUBT_MS;
     let doubt_ms = latest.state.doubt.filter(is_open).map(|doubt| doubt.since_wall_ms);
-    let since = |state: &State| {
+    let since = |state: &SavedState| {
         let since_wall_ms = Some(state.wall_ms.min(doubt_ms.unwrap_or(i64::MAX)));
         LossNote { since_wall_ms, ..LossNote::unknown(now_ms) }
     };
@@ -78,8 +78,8 @@ fn is_whole(states: &mut States<'_>, latest: &Latest) -> Result<bool, StoreError
         return Ok(false);
     }
     if let Some(root) = unused_root {
-        let root = unless_damaged(states.examine(Source::checkpoint(root.own)))?;
-        if root.is_none_or(|root| root.notes.iter().any(|note| note.certainty() == Certainty::Estimated)) {
+        let root = unless_damaged(states.examine(StateSource::checkpoint(root.own)))?;
+        if root.is_none_or(|root| root.notes.iter().any(|note| note.certainty() == EndCertainty::Estimated)) {
             return Ok(false);
         }
     }
@@ -87,15 +87,15 @@ fn is_whole(states: &mut States<'_>, latest: &Latest) -> Result<bool, StoreError
     // A leader of an earlier release notes no timeline, so nothing shows whether this is still its database.
     let noted = state.timeline.filter(|_| !survey.sign.is_some_and(|sign| sign.is_of_earlier_release()));
     let Some(database) = survey.database.as_mut().filter(|_| provenance.has_journal) else { return Ok(false) };
-    Ok(!matches!(database.halted, Some(Halt::Loss(_))) && Some(database.timeline()?) == noted)
+    Ok(!matches!(database.halted, Some(HaltReason::Loss(_))) && Some(database.timeline()?) == noted)
 }
 
 /// Reads the end of each log whose last segment differs in the latest state. Returns whether all could be read.
 fn add_visible_ends(
     note: &mut LossNote,
     states: &mut States<'_>,
-    latest: &State,
-    chosen: &State,
+    latest: &SavedState,
+    chosen: &SavedState,
 ) -> Result<bool, StoreError> {
     let mut differing = Vec::new();
     for (dir, segments) in latest.segments.iter() {
@@ -106,11 +106,11 @@ fn add_visible_ends(
     if differing.is_empty() {
         return Ok(true);
     }
-    (states.progress)(Progress::Stage("finding where the logs have ended"));
+    (states.progress)(CommandProgress::Stage("finding where the logs have ended"));
     let replicated_state = states.load_for_repair(&latest.source)?;
     let mut is_all_read = true;
     for dir in differing {
-        let view: Arc<dyn Disk> = Arc::new(View::for_reading(&replicated_state, dir));
+        let view: Arc<dyn Disk> = Arc::new(CachedLogView::for_reading(&replicated_state, dir));
         match last_write(&view, Path::new(dir)) {
             Ok(last) => note.raise_end(dir.clone(), last.end),
             Err(StoreError::Damaged(_)) => is_all_read = false,

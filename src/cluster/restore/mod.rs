@@ -40,17 +40,17 @@ use std::sync::Arc;
 
 pub use access::AccessChanges;
 pub use copy::restore_into;
-pub use losses::Loss;
+pub use losses::PartitionLoss;
 
-use oncelog_engine::log::loss::{Certainty, GapSize};
+use oncelog_engine::log::loss::{EndCertainty, GapSize};
 use oncelog_store::StoreError;
-use oncelog_store::log::repair::Chosen;
+use oncelog_store::log::repair::ChosenOutcome;
 
 use crate::gaps::{self, LogRepair};
 use crate::journal::follower::first_row;
-use crate::restore::heartbeat_objects::Pace;
-use crate::services::backend::{Halt, Objects};
-use crate::{Progress, Setup};
+use crate::restore::heartbeat_objects::LeaderPace;
+use crate::services::backend::{BucketObjects, HaltReason};
+use crate::{ClusterSetup, CommandProgress};
 use database::{LEADING, find_cluster};
 use plan::{IN_DOUBT, Objections, Plan};
 use survey::Survey;
@@ -74,14 +74,14 @@ pub struct RestoreRequest {
     pub lease_ms: u64,
     pub checkpoint_interval_ms: i64,
     /// For the repair of logs that have lost markers.
-    pub chosen: &'static [Chosen],
+    pub chosen: &'static [ChosenOutcome],
     pub gap_size: GapSize,
     /// The topics that the operator names as changelogs of Kafka Streams.
     pub changelogs: &'static [String],
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Restored {
+pub struct RestoreResult {
     pub cluster_id: String,
     /// The time whose state is restored.
     pub wall_ms: i64,
@@ -96,7 +96,7 @@ pub struct Restored {
     /// If something is missing or damaged: the time for `--at` of the newest state up to this one that lacks no object.
     pub whole_wall_ms: Option<i64>,
     /// What the latest state has beyond the chosen one.
-    pub losses: Vec<Loss>,
+    pub losses: Vec<PartitionLoss>,
     pub access: AccessChanges,
     /// The last sign or frame of a leader that has gone on beyond the latest state. What it has done there is lost.
     pub led_until_wall_ms: Option<i64>,
@@ -106,9 +106,9 @@ pub struct Restored {
     pub missing_objects: usize,
     /// The logs that have lost bytes, if the restore accepts that.
     pub repairs: Vec<LogRepair>,
-    pub fenced: Fenced,
+    pub fenced: RestoreFencing,
     /// It decides the gaps in the offsets, if anybody is fenced.
-    pub lost_ends: Certainty,
+    pub lost_ends: EndCertainty,
 }
 
 /// What a restore does with the state that a leader has saved without its database.
@@ -123,7 +123,7 @@ pub enum RescueUse {
 
 /// Whom the next leader fences because of this restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fenced {
+pub enum RestoreFencing {
     /// All producers and group members, because something may be lost.
     Everybody,
     Nobody,
@@ -131,8 +131,8 @@ pub enum Fenced {
 
 /// The answer of a dry run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Preview {
-    pub outcome: Restored,
+pub struct RestorePreview {
+    pub outcome: RestoreResult,
     /// Why the restore would be refused now.
     pub objections: Vec<String>,
 }
@@ -149,14 +149,14 @@ pub fn timestamp(wall_ms: i64) -> String {
 /// Reports each stage to `progress`. The cluster is halted only when nothing is left but to write the manifests and the new
 /// journal. A restore that fails can be repeated.
 pub fn restore(
-    setup: &Setup,
+    setup: &ClusterSetup,
     request: RestoreRequest,
-    progress: &dyn Fn(Progress<'_>),
-) -> Result<Restored, StoreError> {
+    progress: &dyn Fn(CommandProgress<'_>),
+) -> Result<RestoreResult, StoreError> {
     let mut plan = plan(setup, request, &mut Objections::Refuse, progress)?;
     let (of_latest, root) = plan.prepare_restore(request.chosen)?;
-    progress(Progress::Stage("writing the new journal"));
-    plan.halt(&Halt::Restoring)?;
+    progress(CommandProgress::Stage("writing the new journal"));
+    plan.halt(&HaltReason::Restoring)?;
     let bucket = &plan.states.survey.bucket;
     if let Some(of_latest) = of_latest {
         of_latest.put(bucket)?;
@@ -169,28 +169,32 @@ pub fn restore(
 
 /// Says what [`restore`] would do, or [`restore_into`] with a `target`. It writes only to the cache.
 pub fn preview(
-    setup: &Setup,
+    setup: &ClusterSetup,
     request: RestoreRequest,
-    target: Option<&Arc<dyn Objects>>,
-    progress: &dyn Fn(Progress<'_>),
-) -> Result<Preview, StoreError> {
+    target: Option<&Arc<dyn BucketObjects>>,
+    progress: &dyn Fn(CommandProgress<'_>),
+) -> Result<RestorePreview, StoreError> {
     let mut objections = Objections::Collect(Vec::new());
     let plan = match target {
         Some(target) => copy::plan(setup, request, target, &mut objections, progress)?.0,
         None => plan(setup, request, &mut objections, progress)?,
     };
-    Ok(Preview { outcome: plan.outcome, objections: objections.into_collected() })
+    Ok(RestorePreview { outcome: plan.outcome, objections: objections.into_collected() })
 }
 
 /// Halts the cluster, and moves all that its database has to the bucket. A restore into another database then loses
 /// nothing and fences nobody, and no broker can go on with this one. Returns the cluster's id.
-pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<'_>)) -> Result<String, StoreError> {
+pub fn leave(
+    setup: &ClusterSetup,
+    request: RestoreRequest,
+    progress: &dyn Fn(CommandProgress<'_>),
+) -> Result<String, StoreError> {
     const OTHER_DATABASE: &str =
         "this database does not continue the bucket's newest checkpoint: check cluster.database";
     const LOST_FRAMES: &str = "this database lacks a part of what the cluster has confirmed: check cluster.database, or run \
                                `oncelog cluster restore`";
     let (bucket, Some(mut database)) = find_cluster(setup)? else { return refused(OTHER_DATABASE) };
-    if let Some(halt) = database.halted.as_ref().filter(|halt| **halt != Halt::Left) {
+    if let Some(halt) = database.halted.as_ref().filter(|halt| **halt != HaltReason::Left) {
         return refused(halt.advice());
     }
     if database.is_led(setup, request.lease_ms, progress)? {
@@ -211,7 +215,7 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
         return refused(why);
     }
     let mut plan = Plan::make(setup, survey, request, &mut Objections::Refuse, progress)?;
-    let Restored { has_journal, led_until_wall_ms, rescue, .. } = plan.outcome;
+    let RestoreResult { has_journal, led_until_wall_ms, rescue, .. } = plan.outcome;
     let is_whole = has_journal && led_until_wall_ms.is_none() && rescue == RescueUse::None;
     // The losses of a restore after which no broker has run are not those of this move.
     if !is_whole && plan.latest.unused_root.is_none() {
@@ -224,7 +228,7 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
     }
     let highest = plan.begin_uploads()?;
     let root = plan.prepare_latest(highest, false)?;
-    plan.halt(&Halt::Left)?;
+    plan.halt(&HaltReason::Left)?;
     let survey = &plan.states.survey;
     // This counts only once that checkpoint is there.
     survey.bucket.note_leaving(root.as_ref().map_or(survey.manifests.highest, |root| root.own.at))?;
@@ -235,22 +239,22 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
 }
 
 impl RestoreRequest {
-    fn pace(self) -> Pace {
-        Pace { checkpoint_interval_ms: self.checkpoint_interval_ms, lease_ms: self.lease_ms.cast_signed() }
+    fn pace(self) -> LeaderPace {
+        LeaderPace { checkpoint_interval_ms: self.checkpoint_interval_ms, lease_ms: self.lease_ms.cast_signed() }
     }
 }
 
 /// A living leader is named before anything that `--accept-loss` would get past.
 fn plan<'a>(
-    setup: &'a Setup,
+    setup: &'a ClusterSetup,
     request: RestoreRequest,
     objections: &mut Objections,
-    progress: &'a dyn Fn(Progress<'_>),
+    progress: &'a dyn Fn(CommandProgress<'_>),
 ) -> Result<Plan<'a>, StoreError> {
     let (bucket, mut database) = find_cluster(setup)?;
     let mut is_led_here = false;
     if let Some(database) = &mut database {
-        if database.halted == Some(Halt::Left) && !request.skips_leader_check {
+        if database.halted == Some(HaltReason::Left) && !request.skips_leader_check {
             objections.raise(
                 "the cluster has left this database: set cluster.database to the new one, or add --skip-leader-check if it never ran there",
             )?;
@@ -279,7 +283,7 @@ fn plan<'a>(
         plan.outcome.repairs = gaps::foresee(replicated_state, request.chosen, progress)?;
     }
     if !plan.outcome.repairs.is_empty() {
-        plan.outcome.fenced = Fenced::Everybody;
+        plan.outcome.fenced = RestoreFencing::Everybody;
     }
     Ok(plan)
 }

@@ -1,7 +1,7 @@
 //! Decides what a restore would start from, what that loses, and whether it fences. Nothing here writes to the database or
 //! the bucket.
 
-use oncelog_engine::log::loss::Certainty;
+use oncelog_engine::log::loss::EndCertainty;
 use oncelog_store::StoreError;
 
 use super::access::AccessChanges;
@@ -10,12 +10,12 @@ use super::latest::{Damage, Latest, UnusedRoot};
 use super::losses;
 use super::lost_ends::{self, Notes};
 use super::receipt::Earlier;
-use super::states::{Source, State, States};
+use super::states::{SavedState, StateSource, States};
 use super::survey::Survey;
-use super::{Fenced, RescueUse, RestoreRequest, Restored, refused, timestamp};
-use crate::journal::format::Retained;
-use crate::services::backend::Halt;
-use crate::{Progress, Setup};
+use super::{RescueUse, RestoreFencing, RestoreRequest, RestoreResult, refused, timestamp};
+use crate::journal::format::RetainedCheckpoint;
+use crate::services::backend::HaltReason;
+use crate::{ClusterSetup, CommandProgress};
 
 pub(super) const FORKED: &str = "another leader has gone on without it";
 pub(super) const IN_DOUBT: &str =
@@ -48,7 +48,7 @@ impl Objections {
 
 /// The state to restore.
 pub(super) struct Chosen {
-    pub(super) state: State,
+    pub(super) state: SavedState,
     /// `None` if it is the latest state.
     pub(super) earlier: Option<Earlier>,
 }
@@ -57,7 +57,7 @@ pub(super) struct Plan<'a> {
     pub(super) states: States<'a>,
     pub(super) latest: Latest,
     pub(super) chosen: Chosen,
-    pub(super) outcome: Restored,
+    pub(super) outcome: RestoreResult,
     pub(super) notes: Notes,
 }
 
@@ -69,11 +69,11 @@ struct Planner<'a> {
 
 impl<'a> Plan<'a> {
     pub(super) fn make(
-        setup: &'a Setup,
+        setup: &'a ClusterSetup,
         survey: Survey,
         request: RestoreRequest,
         objections: &mut Objections,
-        progress: &'a dyn Fn(Progress<'_>),
+        progress: &'a dyn Fn(CommandProgress<'_>),
     ) -> Result<Self, StoreError> {
         let mut states = States::new(setup, survey, progress);
         let latest = Latest::find(&mut states)?;
@@ -86,7 +86,7 @@ impl<'a> Plan<'a> {
             objections.raise(why)?;
         }
         match planner.known_loss(&outcome, &chosen) {
-            None if request.is_final || planner.states.survey.has_left => outcome.fenced = Fenced::Nobody,
+            None if request.is_final || planner.states.survey.has_left => outcome.fenced = RestoreFencing::Nobody,
             Some(why) if request.is_final => objections.raise(not_final(why))?,
             None | Some(_) => {}
         }
@@ -118,14 +118,14 @@ impl Planner<'_> {
         let Some(UnusedRoot { own, earlier: Some(earlier) }) = self.latest.unused_root else {
             return Ok(Chosen { state: self.latest.state.clone(), earlier: None });
         };
-        let state = State { wall_ms: earlier.wall_ms, ..self.states.examine(Source::checkpoint(own))? };
+        let state = SavedState { wall_ms: earlier.wall_ms, ..self.states.examine(StateSource::checkpoint(own))? };
         Ok(Chosen { state, earlier: Some(earlier) })
     }
 
     /// Chooses the last state that is not newer than the time.
     fn choose_at(&mut self, at_wall_ms: i64) -> Result<Option<Chosen>, StoreError> {
         if let Some(root) = self.latest.unused_root
-            && self.latest.state.source != Source::checkpoint(root.own)
+            && self.latest.state.source != StateSource::checkpoint(root.own)
             && (at_wall_ms >= root.own.wall_ms || root.earlier.is_some_and(|it| it.at_wall_ms == at_wall_ms))
         {
             return self.choose_last().map(Some);
@@ -133,12 +133,12 @@ impl Planner<'_> {
         let survey = &self.states.survey;
         let moment = survey.manifests.moment(&survey.bucket, at_wall_ms)?;
         let mut saved_wall_ms = moment.as_ref().map(|moment| moment.wall_ms);
-        let mut source = moment.map(Source::Saved);
+        let mut source = moment.map(StateSource::Saved);
         let latest = &self.latest.state;
         let is_taken = latest.wall_ms == at_wall_ms || saved_wall_ms == Some(at_wall_ms);
         if !is_taken && let Some(own) = self.rescue_at(at_wall_ms)? {
             saved_wall_ms = Some(at_wall_ms);
-            source = Some(Source::Rescue(own));
+            source = Some(StateSource::Rescue(own));
         }
         if latest.wall_ms <= at_wall_ms && saved_wall_ms <= Some(latest.wall_ms) {
             return Ok(Some(Chosen { state: latest.clone(), earlier: None }));
@@ -152,7 +152,7 @@ impl Planner<'_> {
         };
         let exact = self.states.survey.manifests.checkpoints.iter().rfind(|it| it.wall_ms == at_wall_ms).copied();
         if let Some(exact) = exact.filter(|_| lacking > 0)
-            && let Some(state) = unless_damaged(self.states.examine(Source::checkpoint(exact)))?
+            && let Some(state) = unless_damaged(self.states.examine(StateSource::checkpoint(exact)))?
             && state.missing_objects < lacking
         {
             best = Ok(Some(state));
@@ -171,7 +171,7 @@ impl Planner<'_> {
         Ok(best?.map(|state| Chosen { earlier: Some(Earlier { at_wall_ms, wall_ms: state.wall_ms }), state }))
     }
 
-    fn rescue_at(&self, wall_ms: i64) -> Result<Option<Retained>, StoreError> {
+    fn rescue_at(&self, wall_ms: i64) -> Result<Option<RetainedCheckpoint>, StoreError> {
         Ok(self.states.survey.rescues()?.into_iter().rfind(|own| own.wall_ms == wall_ms))
     }
 
@@ -203,7 +203,7 @@ impl Planner<'_> {
         }
     }
 
-    fn outcome(&mut self, chosen: &Chosen) -> Result<Restored, StoreError> {
+    fn outcome(&mut self, chosen: &Chosen) -> Result<RestoreResult, StoreError> {
         let state = &chosen.state;
         let needs_offer = state.missing_objects > 0 || !self.latest.damage.is_empty();
         let whole_wall_ms = if needs_offer { self.whole_wall_ms(state.wall_ms)? } else { None };
@@ -217,7 +217,7 @@ impl Planner<'_> {
             }
             RescueUse::None | RescueUse::Used | RescueUse::PassedOver(_) => provenance.rescue,
         };
-        Ok(Restored {
+        Ok(RestoreResult {
             cluster_id: self.states.survey.bucket.id().to_owned(),
             wall_ms: state.wall_ms,
             has_journal: provenance.has_journal && chosen.earlier.is_none(),
@@ -232,8 +232,8 @@ impl Planner<'_> {
             live_bytes: state.live_bytes,
             missing_objects: state.missing_objects,
             repairs: Vec::new(),
-            fenced: Fenced::Everybody,
-            lost_ends: Certainty::Estimated,
+            fenced: RestoreFencing::Everybody,
+            lost_ends: EndCertainty::Estimated,
         })
     }
 
@@ -247,7 +247,7 @@ impl Planner<'_> {
     }
 
     /// Says what only `--accept-loss` gets past. A state that is whole is offered before that.
-    fn objection(&self, chosen: &State, whole_wall_ms: Option<i64>) -> Option<String> {
+    fn objection(&self, chosen: &SavedState, whole_wall_ms: Option<i64>) -> Option<String> {
         // The operator has chosen a time before the damaged state, and the bucket keeps what there is of it.
         let is_before_damage = self.request.at_wall_ms.is_some_and(|at| at <= self.latest.state.wall_ms);
         let offered = whole_wall_ms.map(|wall_ms| format!("{}, ", offer(wall_ms))).unwrap_or_default();
@@ -274,7 +274,7 @@ impl Planner<'_> {
     }
 
     /// Says why the restore is no final move, if the command can tell.
-    fn known_loss(&self, outcome: &Restored, chosen: &Chosen) -> Option<&'static str> {
+    fn known_loss(&self, outcome: &RestoreResult, chosen: &Chosen) -> Option<&'static str> {
         let survey = &self.states.survey;
         let is_by_broker = survey.sign.is_some_and(|sign| sign.at.writer == survey.manifests.newest.at.writer);
         let halted = survey.database.as_ref().and_then(|database| database.halted.as_ref());
@@ -286,7 +286,7 @@ impl Planner<'_> {
             Some("the cluster has lost its database")
         } else if outcome.led_until_wall_ms.is_some() || is_by_broker && !outcome.has_journal {
             Some("a leader has gone on after the state that is restored")
-        } else if matches!(halted, Some(Halt::Loss(_))) {
+        } else if matches!(halted, Some(HaltReason::Loss(_))) {
             Some("the cluster was halted over a loss")
         } else if self.latest.is_in_doubt {
             Some(IN_DOUBT)

@@ -5,13 +5,13 @@
 
 use bytes::Bytes;
 
-use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::fields::{RowReader, RowWriter};
 use oncelog_store::StoreError;
 
 use super::RescueUse;
 use super::plan::FORKED;
 use crate::journal::format::{decode_list, seal, unseal};
-use crate::services::backend::Position;
+use crate::services::backend::FramePosition;
 
 const VERSION: u8 = 1;
 
@@ -35,16 +35,16 @@ pub(super) struct Earlier {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Receipt {
     /// The checkpoint that has the latest state.
-    pub(super) latest: Position,
+    pub(super) latest: FramePosition,
     pub(super) provenance: Provenance,
     /// `None` if the root has the latest state.
     pub(super) earlier: Option<Earlier>,
 }
 
 impl Receipt {
-    pub(super) fn encode(&self, root: Position) -> Bytes {
+    pub(super) fn encode(&self, root: FramePosition) -> Bytes {
         let Self { latest, provenance, earlier } = self;
-        let mut out = Writer::versioned(VERSION);
+        let mut out = RowWriter::versioned(VERSION);
         out.i64(latest.number).i64(latest.writer).i64(latest.lap).u8(provenance.has_journal.into());
         out.u8(match provenance.rescue {
             RescueUse::None => 0,
@@ -64,13 +64,13 @@ impl Receipt {
         seal(out, root)
     }
 
-    pub(super) fn decode(bytes: &[u8], root: Position) -> Result<Self, StoreError> {
+    pub(super) fn decode(bytes: &[u8], root: FramePosition) -> Result<Self, StoreError> {
         let what = || format!("the receipt of restore {} in the bucket", root.number);
         unseal(bytes, root, VERSION, &what, |_, mut from| Self::decode_fields(&mut from))
     }
 
-    fn decode_fields(from: &mut Reader<'_>) -> Option<Self> {
-        let latest = Position { number: from.i64()?, writer: from.i64()?, lap: from.i64()? };
+    fn decode_fields(from: &mut RowReader<'_>) -> Option<Self> {
+        let latest = FramePosition { number: from.i64()?, writer: from.i64()?, lap: from.i64()? };
         let has_journal = from.u8()? != 0;
         let rescue = match from.u8()? {
             0 => RescueUse::None,

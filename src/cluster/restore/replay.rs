@@ -8,7 +8,7 @@ use oncelog_engine::SortedSet;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
-use crate::journal::format::{Entry, Frame, ObjectName, Retained};
+use crate::journal::format::{Entry, Frame, ObjectName, RetainedCheckpoint};
 use crate::services::bucket::Bucket;
 use crate::state::replicated_state::ReplicatedState;
 
@@ -25,7 +25,7 @@ pub(crate) struct Replay<'a> {
 
 impl<'a> Replay<'a> {
     /// `replicated_state` has the state of `base`.
-    pub(crate) fn new(replicated_state: &'a ReplicatedState, bucket: &'a Bucket, base: Retained) -> Self {
+    pub(crate) fn new(replicated_state: &'a ReplicatedState, bucket: &'a Bucket, base: RetainedCheckpoint) -> Self {
         let unlisted = Some(base.floor);
         Self {
             replicated_state,

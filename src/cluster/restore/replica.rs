@@ -7,7 +7,7 @@ use oncelog_store::StoreError;
 use super::database::find_bucket;
 use super::listing::newest_whole;
 use super::survey::Survey;
-use crate::services::backend::Objects;
+use crate::services::backend::BucketObjects;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaState {
@@ -27,7 +27,7 @@ pub struct WholeState {
     pub current_wall_ms: i64,
 }
 
-pub fn inspect_replica(objects: &Arc<dyn Objects>) -> Result<ReplicaState, StoreError> {
+pub fn inspect_replica(objects: &Arc<dyn BucketObjects>) -> Result<ReplicaState, StoreError> {
     let survey = Survey::take(find_bucket(objects, None)?, None)?;
     let whole = newest_whole(&survey)?.map(|own| {
         let unchanged = survey.sign.filter(|sign| sign.is_unchanged_since(own.at));

@@ -3,36 +3,36 @@
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
-use oncelog_store::log::repair::Chosen;
+use oncelog_store::log::repair::ChosenOutcome;
 
 use super::plan::Plan;
 use super::receipt::Receipt;
-use super::states::{Source, States};
-use super::{Fenced, LEAP};
-use crate::Setup;
+use super::states::{StateSource, States};
+use super::{LEAP, RestoreFencing};
+use crate::ClusterSetup;
 use crate::checkpoints::manifest::Manifest;
 use crate::gaps;
-use crate::journal::format::{ObjectName, Retained};
-use crate::services::backend::{Halt, Position};
+use crate::journal::format::{ObjectName, RetainedCheckpoint};
+use crate::services::backend::{FramePosition, HaltReason};
 use crate::services::bucket::Bucket;
 
 /// A state whose objects are in the bucket, and whose manifest is not.
 pub(super) struct Root {
-    pub(super) own: Retained,
+    pub(super) own: RetainedCheckpoint,
     manifest: Manifest,
 }
 
 impl Root {
     /// Makes a state the root that follows `checkpoints`.
     pub(super) fn new(
-        setup: &Setup,
+        setup: &ClusterSetup,
         mut manifest: Manifest,
-        checkpoints: &[Retained],
+        checkpoints: &[RetainedCheckpoint],
         number: i64,
         wall_ms: i64,
     ) -> Self {
-        let own = Retained {
-            at: Position { number, writer: setup.writer, lap: 0 },
+        let own = RetainedCheckpoint {
+            at: FramePosition { number, writer: setup.writer, lap: 0 },
             wall_ms: checkpoints.last().map_or(wall_ms, |newest| wall_ms.max(newest.wall_ms + 1)),
             floor: ObjectName { claim: number, ..ObjectName::default() },
             is_root: true,
@@ -48,12 +48,12 @@ impl Root {
 
 impl Plan<'_> {
     /// Uploads the objects and the receipts of a restore, and returns the roots of the latest and of the chosen state.
-    pub(super) fn prepare_restore(&mut self, chosen: &[Chosen]) -> Result<(Option<Root>, Root), StoreError> {
+    pub(super) fn prepare_restore(&mut self, chosen: &[ChosenOutcome]) -> Result<(Option<Root>, Root), StoreError> {
         let highest = self.begin_uploads()?;
         let is_latest = self.chosen.state.source == self.latest.state.source;
         // The plan has examined the chosen state last, so the cache usually still has it.
         let other = if is_latest { None } else { Some(self.states.upload(&self.chosen.state.source, highest + 2)?) };
-        let is_fenced = self.outcome.fenced == Fenced::Everybody;
+        let is_fenced = self.outcome.fenced == RestoreFencing::Everybody;
         let of_latest = self.prepare_latest(highest, is_fenced)?;
         let mut manifest = match (other, &of_latest) {
             (Some(manifest), _) => manifest,
@@ -86,17 +86,17 @@ impl Plan<'_> {
     pub(super) fn begin_uploads(&mut self) -> Result<i64, StoreError> {
         let survey = &mut self.states.survey;
         if let Some(database) = survey.database.as_mut().filter(|_| is_in(Bug::HaltedBeforeUploads)) {
-            database.halt(&Halt::Restoring)?;
+            database.halt(&HaltReason::Restoring)?;
         }
         survey.bucket.probe(self.states.setup.node)?;
         survey.bucket.delete_receipts_except(&survey.manifests.positions)?;
         survey.highest_number()
     }
 
-    fn latest_checkpoint(&self) -> Option<Position> {
+    fn latest_checkpoint(&self) -> Option<FramePosition> {
         match &self.latest.state.source {
-            Source::Saved(moment) => Some(moment.base.at),
-            Source::Rescue(_) | Source::Journal { .. } => None,
+            StateSource::Saved(moment) => Some(moment.base.at),
+            StateSource::Rescue(_) | StateSource::Journal { .. } => None,
         }
     }
 
@@ -111,7 +111,7 @@ impl Plan<'_> {
             manifest.mark_restored(&self.notes.of_latest);
         }
         let survey = &mut self.states.survey;
-        if let (Source::Journal { base, .. }, Some(database)) = (&latest.source, &mut survey.database)
+        if let (StateSource::Journal { base, .. }, Some(database)) = (&latest.source, &mut survey.database)
             && let Some(deletion) = latest.reached.and_then(|reached| reached.last_deletion)
         {
             database.save_tail(&survey.bucket, base.at, deletion)?;
@@ -124,7 +124,7 @@ impl Plan<'_> {
     }
 
     /// Otherwise a broker could acknowledge records that the new journal will lack.
-    pub(super) fn halt(&mut self, halt: &Halt) -> Result<(), StoreError> {
+    pub(super) fn halt(&mut self, halt: &HaltReason) -> Result<(), StoreError> {
         let Some(database) = &mut self.states.survey.database else { return Ok(()) };
         if let Some(reached) = self.latest.state.reached {
             database.depose(self.states.setup, reached)?;

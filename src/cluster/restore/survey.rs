@@ -7,9 +7,9 @@ use oncelog_store::StoreError;
 use super::choice::{Manifests, unless_damaged};
 use super::database::Database;
 use crate::checkpoints::emergency_snapshots::{RescueFate, passed_rescues};
-use crate::journal::format::{ObjectName, Retained};
+use crate::journal::format::{ObjectName, RetainedCheckpoint};
 use crate::restore::heartbeat_objects::HeartbeatObject;
-use crate::services::backend::Position;
+use crate::services::backend::FramePosition;
 use crate::services::bucket::Bucket;
 
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
@@ -28,7 +28,7 @@ pub(super) struct Survey {
     /// The last sign of the last leader that gave one.
     pub(super) sign: Option<HeartbeatObject>,
     /// Each needs its whole manifest, so they are read only if they are needed.
-    rescues: OnceCell<Vec<Retained>>,
+    rescues: OnceCell<Vec<RetainedCheckpoint>>,
 }
 
 impl Survey {
@@ -58,7 +58,7 @@ impl Survey {
     }
 
     /// Returns the manifests that frames of the database follow, oldest first.
-    pub(super) fn bases_in_journal(&mut self) -> Result<Vec<Position>, StoreError> {
+    pub(super) fn bases_in_journal(&mut self) -> Result<Vec<FramePosition>, StoreError> {
         let mut bases = Vec::new();
         let Some(database) = self.database.as_mut().filter(|_| !self.is_forked) else { return Ok(bases) };
         for at in &self.manifests.positions {
@@ -77,7 +77,7 @@ impl Survey {
     }
 
     /// Returns all rescues, also those that the cluster has gone on without. Only its exact time chooses one of those.
-    pub(super) fn rescues(&self) -> Result<Vec<Retained>, StoreError> {
+    pub(super) fn rescues(&self) -> Result<Vec<RetainedCheckpoint>, StoreError> {
         if let Some(rescues) = self.rescues.get() {
             return Ok(rescues.clone());
         }

@@ -6,9 +6,9 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
 use super::survey::Survey;
-use crate::restore::heartbeat_objects::Pace;
+use crate::restore::heartbeat_objects::LeaderPace;
 use crate::services::bucket::Bucket;
-use crate::{Progress, Setup};
+use crate::{ClusterSetup, CommandProgress};
 
 const POLL_MS: i64 = 500;
 /// The command rather asks for `--skip-leader-check` than waits for longer.
@@ -41,10 +41,10 @@ struct Watch {
 
 /// `own_pace` stands in for that of a leader that has left no sign.
 pub(super) fn find_leader(
-    setup: &Setup,
+    setup: &ClusterSetup,
     survey: &mut Survey,
-    own_pace: Pace,
-    progress: &dyn Fn(Progress<'_>),
+    own_pace: LeaderPace,
+    progress: &dyn Fn(CommandProgress<'_>),
 ) -> Result<Leader, StoreError> {
     let pace = survey.sign.map_or(own_pace, |sign| sign.pace);
     let mut watch = if survey.is_continued { beside_journal(survey, pace)? } else { without_journal(survey, pace) };
@@ -57,7 +57,10 @@ pub(super) fn find_leader(
             return Ok(watch.if_silent);
         }
         if left_ms == watch.ms {
-            progress(Progress::Stage(&format!("watching the bucket for a running leader: {} s", left_ms / 1_000)));
+            progress(CommandProgress::Stage(&format!(
+                "watching the bucket for a running leader: {} s",
+                left_ms / 1_000
+            )));
         }
         setup.timing.pause(POLL_MS.unsigned_abs());
         left_ms -= POLL_MS;
@@ -66,7 +69,7 @@ pub(super) fn find_leader(
 }
 
 /// The database has the newest checkpoint and stands still, but so does a copy of an idle cluster's database.
-fn beside_journal(survey: &mut Survey, pace: Pace) -> Result<Watch, StoreError> {
+fn beside_journal(survey: &mut Survey, pace: LeaderPace) -> Result<Watch, StoreError> {
     let Some(database) = survey.database.as_mut().filter(|_| !is_in(Bug::CopyOfDatabaseTrusted)) else {
         return Ok(Watch { ms: 0, if_silent: Leader::Gone });
     };
@@ -82,7 +85,7 @@ fn beside_journal(survey: &mut Survey, pace: Pace) -> Result<Watch, StoreError> 
 
 /// A leader of an earlier release gives no sign, and while it is idle only one checkpoint in an hour. But it takes its first
 /// an interval after the one before. So if the newest checkpoint is not by such a leader, none can hide for longer.
-fn without_journal(survey: &Survey, pace: Pace) -> Watch {
+fn without_journal(survey: &Survey, pace: LeaderPace) -> Watch {
     let newest = survey.manifests.newest;
     let sign = survey.sign.filter(|sign| sign.at.writer == newest.at.writer || sign.at.number > newest.at.number);
     let known_age_ms = match sign {

@@ -19,10 +19,10 @@ pub use usage::BucketUsage;
 
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::{TailName, reaches};
-use crate::journal::format::{FORMAT, ObjectName, Page, Retained, numbers};
+use crate::journal::format::{FORMAT, ObjectName, Page, RetainedCheckpoint, numbers};
 use crate::restore::heartbeat_objects::HeartbeatObject;
-use crate::services::backend::{Objects, Outage, Position, Unavailable};
-use crate::{Setup, Sizes};
+use crate::services::backend::{BucketObjects, FramePosition, Outage, Unavailable};
+use crate::{ClusterSetup, ClusterSizes};
 
 const CHECKPOINTS: &str = "checkpoints";
 const RESCUES: &str = "rescues";
@@ -34,18 +34,18 @@ const DRAFT: &[u8] = b"An adoption is not final yet.\n";
 /// manifest with the objects.
 #[derive(Clone)]
 pub struct Bucket {
-    objects: Arc<dyn Objects>,
+    objects: Arc<dyn BucketObjects>,
     id: String,
     /// The highest format that this process knows.
     pub(crate) known_format: u8,
-    pub(crate) sizes: Sizes,
+    pub(crate) sizes: ClusterSizes,
     /// How many requests one call may make side by side.
     threads: usize,
     pub(crate) faulty: Arc<FaultyObjects>,
     if_unreadable: IfUnreadable,
 }
 
-fn position_text(at: &Position) -> String {
+fn position_text(at: &FramePosition) -> String {
     format!("{:020}-{:020}-{:020}", at.number, at.writer, at.lap)
 }
 
@@ -55,13 +55,13 @@ fn may_be_id(folder: &str) -> bool {
 }
 
 impl Bucket {
-    pub fn new(objects: Arc<dyn Objects>, id: &str) -> Self {
-        let threads = oncelog_store::Sizes::REAL.threads;
+    pub fn new(objects: Arc<dyn BucketObjects>, id: &str) -> Self {
+        let threads = oncelog_store::StoreSizes::REAL.threads;
         Self {
             objects,
             id: id.to_owned(),
             known_format: FORMAT,
-            sizes: Sizes::REAL,
+            sizes: ClusterSizes::REAL,
             threads,
             faulty: Arc::default(),
             if_unreadable: IfUnreadable::Busy,
@@ -69,7 +69,7 @@ impl Bucket {
     }
 
     /// Returns those of the prefix's `folders` that have a checkpoint. The others hold no cluster that could be restored.
-    pub fn clusters_among(objects: &Arc<dyn Objects>, folders: &[String]) -> Result<Vec<String>, Unavailable> {
+    pub fn clusters_among(objects: &Arc<dyn BucketObjects>, folders: &[String]) -> Result<Vec<String>, Unavailable> {
         let mut clusters = Vec::new();
         let mut refusal = None;
         for folder in folders.iter().filter(|folder| may_be_id(folder)) {
@@ -88,7 +88,7 @@ impl Bucket {
     }
 
     /// Returns those of the prefix's `folders` in which a cluster, an adoption or a copy has left anything that counts.
-    pub fn used_among(objects: &Arc<dyn Objects>, folders: &[String]) -> Result<Vec<String>, Unavailable> {
+    pub fn used_among(objects: &Arc<dyn BucketObjects>, folders: &[String]) -> Result<Vec<String>, Unavailable> {
         let mut used = Vec::new();
         for folder in folders.iter().filter(|folder| may_be_id(folder)) {
             if Self::new(Arc::clone(objects), folder).is_used()? {
@@ -107,11 +107,11 @@ impl Bucket {
             || self.is_draft()?)
     }
 
-    pub(crate) fn of(setup: &Setup, id: &str) -> Self {
+    pub(crate) fn of(setup: &ClusterSetup, id: &str) -> Self {
         Self::new(Arc::clone(&setup.objects), id).used_by(setup)
     }
 
-    pub(crate) fn used_by(self, setup: &Setup) -> Self {
+    pub(crate) fn used_by(self, setup: &ClusterSetup) -> Self {
         Self { known_format: setup.format, sizes: setup.sizes, threads: setup.cache.sizes().threads, ..self }
     }
 
@@ -137,11 +137,11 @@ impl Bucket {
         name.contains("/signs/")
     }
 
-    pub(crate) fn checkpoint_name(&self, at: &Position) -> String {
+    pub(crate) fn checkpoint_name(&self, at: &FramePosition) -> String {
         self.manifest_name(CHECKPOINTS, at)
     }
 
-    fn manifest_name(&self, folder: &str, at: &Position) -> String {
+    fn manifest_name(&self, folder: &str, at: &FramePosition) -> String {
         format!("{}/{folder}/{}", self.id, position_text(at))
     }
 
@@ -174,11 +174,11 @@ impl Bucket {
     }
 
     /// Notes that the checkpoint `at` has all that the cluster's halted database had.
-    pub(crate) fn note_leaving(&self, at: Position) -> Result<(), Unavailable> {
+    pub(crate) fn note_leaving(&self, at: FramePosition) -> Result<(), Unavailable> {
         self.objects.put(&self.left_name(), position_text(&at).into())
     }
 
-    pub(crate) fn has_left_at(&self, at: Position) -> Result<bool, Unavailable> {
+    pub(crate) fn has_left_at(&self, at: FramePosition) -> Result<bool, Unavailable> {
         Ok(self.objects.get(&self.left_name(), None)?.is_some_and(|noted| noted == position_text(&at)))
     }
 
@@ -187,15 +187,15 @@ impl Bucket {
     }
 
     /// Returns the receipt of the restore that has written this root.
-    pub(crate) fn receipt(&self, root: Position) -> Result<Option<Bytes>, Unavailable> {
+    pub(crate) fn receipt(&self, root: FramePosition) -> Result<Option<Bytes>, Unavailable> {
         self.objects.get(&self.manifest_name(RECEIPTS, &root), None)
     }
 
-    pub(crate) fn put_receipt(&self, root: Position, bytes: Bytes) -> Result<(), Unavailable> {
+    pub(crate) fn put_receipt(&self, root: FramePosition, bytes: Bytes) -> Result<(), Unavailable> {
         self.objects.put(&self.manifest_name(RECEIPTS, &root), bytes)
     }
 
-    pub(crate) fn delete_receipts_except(&self, roots: &[Position]) -> Result<(), Unavailable> {
+    pub(crate) fn delete_receipts_except(&self, roots: &[FramePosition]) -> Result<(), Unavailable> {
         let old = self.positions(RECEIPTS)?.into_iter().filter(|at| !roots.contains(at));
         self.objects.delete(&old.map(|at| self.manifest_name(RECEIPTS, &at)).collect::<Vec<String>>())
     }
@@ -260,8 +260,8 @@ impl Bucket {
     /// newest.
     pub(crate) fn newest_whole<T>(
         &self,
-        positions: &[Position],
-        mut load: impl FnMut(Position, Manifest) -> Result<T, StoreError>,
+        positions: &[FramePosition],
+        mut load: impl FnMut(FramePosition, Manifest) -> Result<T, StoreError>,
     ) -> Result<Option<T>, StoreError> {
         let mut damage = None;
         for at in positions.iter().rev() {
@@ -274,26 +274,26 @@ impl Bucket {
     }
 
     /// Returns the positions of all manifests, oldest first.
-    pub fn manifests(&self) -> Result<Vec<Position>, Unavailable> {
+    pub fn manifests(&self) -> Result<Vec<FramePosition>, Unavailable> {
         self.positions(CHECKPOINTS)
     }
 
     /// Returns the positions of all rescues, oldest first.
-    pub fn rescues(&self) -> Result<Vec<Position>, Unavailable> {
+    pub fn rescues(&self) -> Result<Vec<FramePosition>, Unavailable> {
         self.positions(RESCUES)
     }
 
-    fn positions(&self, folder: &str) -> Result<Vec<Position>, Unavailable> {
+    fn positions(&self, folder: &str) -> Result<Vec<FramePosition>, Unavailable> {
         let listed = self.objects.list(&format!("{}/{folder}", self.id))?;
         let positions = listed.iter().filter_map(|object| numbers(&object.name));
-        Ok(positions.map(|[number, writer, lap]| Position { number, writer, lap }).collect())
+        Ok(positions.map(|[number, writer, lap]| FramePosition { number, writer, lap }).collect())
     }
 
-    pub(crate) fn manifest(&self, at: Position) -> Result<Manifest, StoreError> {
+    pub(crate) fn manifest(&self, at: FramePosition) -> Result<Manifest, StoreError> {
         self.manifest_in(CHECKPOINTS, at)
     }
 
-    pub(crate) fn rescue(&self, at: Position) -> Result<Manifest, StoreError> {
+    pub(crate) fn rescue(&self, at: FramePosition) -> Result<Manifest, StoreError> {
         self.manifest_in(RESCUES, at)
     }
 
@@ -305,7 +305,7 @@ impl Bucket {
     }
 
     /// A missing manifest is `Busy`, because garbage collection may have deleted it since it was listed.
-    fn manifest_in(&self, folder: &str, at: Position) -> Result<Manifest, StoreError> {
+    fn manifest_in(&self, folder: &str, at: FramePosition) -> Result<Manifest, StoreError> {
         let name = self.manifest_name(folder, &at);
         let bytes = self.whole(&name)?;
         Manifest::decode(
@@ -317,19 +317,24 @@ impl Bucket {
     }
 
     /// See [`Manifest::encode`].
-    pub(crate) fn put_manifest(&self, at: Position, manifest: &Manifest, layers: &[Page]) -> Result<(), Unavailable> {
+    pub(crate) fn put_manifest(
+        &self,
+        at: FramePosition,
+        manifest: &Manifest,
+        layers: &[Page],
+    ) -> Result<(), Unavailable> {
         self.objects.put(&self.manifest_name(CHECKPOINTS, &at), manifest.encode(at, layers))
     }
 
-    pub(crate) fn put_rescue(&self, at: Position, manifest: &Manifest) -> Result<(), Unavailable> {
+    pub(crate) fn put_rescue(&self, at: FramePosition, manifest: &Manifest) -> Result<(), Unavailable> {
         self.objects.put(&self.manifest_name(RESCUES, &at), manifest.encode(at, &[]))
     }
 
-    pub(crate) fn delete_rescues(&self, positions: &[Position]) -> Result<(), Unavailable> {
+    pub(crate) fn delete_rescues(&self, positions: &[FramePosition]) -> Result<(), Unavailable> {
         self.objects.delete(&positions.iter().map(|at| self.manifest_name(RESCUES, at)).collect::<Vec<String>>())
     }
 
-    pub(crate) fn delete_manifests(&self, positions: &[Position]) -> Result<(), Unavailable> {
+    pub(crate) fn delete_manifests(&self, positions: &[FramePosition]) -> Result<(), Unavailable> {
         self.objects.delete(&positions.iter().map(|at| self.manifest_name(CHECKPOINTS, at)).collect::<Vec<String>>())
     }
 
@@ -344,7 +349,7 @@ impl Bucket {
     }
 
     /// Returns the time of the last state that each of these checkpoints' tails has, which is just before a deletion.
-    pub fn times_before_deletions(&self, checkpoints: &[Retained]) -> Result<Vec<i64>, Unavailable> {
+    pub fn times_before_deletions(&self, checkpoints: &[RetainedCheckpoint]) -> Result<Vec<i64>, Unavailable> {
         let reaches = reaches(&self.tails()?);
         Ok(checkpoints.iter().filter_map(|base| reaches.get(&base.at.number).copied()).collect())
     }

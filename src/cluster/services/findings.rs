@@ -5,7 +5,7 @@ use std::fmt;
 
 use bytes::Bytes;
 
-use crate::services::backend::{Objects, Unavailable};
+use crate::services::backend::{BucketObjects, Unavailable};
 
 /// Vacuum normally keeps the age below 200 million. The server stops writing at 2,144 million.
 const OLD_TRANSACTION_ID: i64 = 1_000_000_000;
@@ -54,7 +54,7 @@ pub struct DatabaseNeeds {
 
 /// The texts name no figure that changes, so that each is logged once.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Finding {
+pub enum ServiceFinding {
     FsyncOff,
     NoStandby,
     StandbyAway,
@@ -70,7 +70,7 @@ pub enum Finding {
     RecordsInLog,
 }
 
-impl Finding {
+impl ServiceFinding {
     /// Whether somebody must act. The others are advice.
     pub fn is_problem(&self) -> bool {
         !matches!(self, Self::NoSpareStandby | Self::UnlimitedSlots | Self::RecordsInLog)
@@ -91,7 +91,7 @@ impl Finding {
     }
 }
 
-impl fmt::Display for Finding {
+impl fmt::Display for ServiceFinding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::FsyncOff => {
@@ -139,15 +139,15 @@ impl fmt::Display for Finding {
 }
 
 impl ServerFacts {
-    pub fn findings(&self, needs: DatabaseNeeds) -> Vec<Finding> {
+    pub fn findings(&self, needs: DatabaseNeeds) -> Vec<ServiceFinding> {
         let all = [
-            (needs.fsync && !self.has_fsync).then_some(Finding::FsyncOff),
+            (needs.fsync && !self.has_fsync).then_some(ServiceFinding::FsyncOff),
             self.standby_finding(needs.standby).filter(|_| self.is_primary),
-            self.holding_slot.clone().map(Finding::SlotHoldsWal),
-            self.lost_slot.clone().map(Finding::SlotLost),
-            (self.transaction_id_age > OLD_TRANSACTION_ID).then_some(Finding::OldTransactionIds),
-            self.has_unlimited_slots.then_some(Finding::UnlimitedSlots),
-            self.logs_parameters.then_some(Finding::RecordsInLog),
+            self.holding_slot.clone().map(ServiceFinding::SlotHoldsWal),
+            self.lost_slot.clone().map(ServiceFinding::SlotLost),
+            (self.transaction_id_age > OLD_TRANSACTION_ID).then_some(ServiceFinding::OldTransactionIds),
+            self.has_unlimited_slots.then_some(ServiceFinding::UnlimitedSlots),
+            self.logs_parameters.then_some(ServiceFinding::RecordsInLog),
         ];
         all.into_iter().flatten().collect()
     }
@@ -155,20 +155,20 @@ impl ServerFacts {
     /// Says why no new cluster may begin on this server. One that runs already only reports these findings.
     pub fn objection_to_new_cluster(&self, needs: DatabaseNeeds) -> Option<String> {
         let mut losing = self.findings(needs);
-        losing.retain(|finding| matches!(finding, Finding::FsyncOff | Finding::NoStandby));
-        let reasons: Vec<String> = losing.iter().map(Finding::to_string).collect();
+        losing.retain(|finding| matches!(finding, ServiceFinding::FsyncOff | ServiceFinding::NoStandby));
+        let reasons: Vec<String> = losing.iter().map(ServiceFinding::to_string).collect();
         let trial = "for a trial, set cluster.database_replication = \"none\"";
         (!reasons.is_empty()).then(|| format!("no cluster is created, because {}; {trial}", reasons.join("; and ")))
     }
 
-    fn standby_finding(&self, wants_standby: bool) -> Option<Finding> {
+    fn standby_finding(&self, wants_standby: bool) -> Option<ServiceFinding> {
         let needed = needed_standbys(&self.synchronous_standby_names);
         if needed == 0 {
-            wants_standby.then_some(Finding::NoStandby)
+            wants_standby.then_some(ServiceFinding::NoStandby)
         } else if self.synchronous_standbys.unwrap_or(self.connected_standbys) < needed {
-            Some(Finding::StandbyAway)
+            Some(ServiceFinding::StandbyAway)
         } else {
-            (wants_standby && self.connected_standbys == needed).then_some(Finding::NoSpareStandby)
+            (wants_standby && self.connected_standbys == needed).then_some(ServiceFinding::NoSpareStandby)
         }
     }
 }
@@ -181,7 +181,7 @@ fn needed_standbys(names: &str) -> u32 {
 
 /// Makes each kind of request that brokers and commands make, on an object outside every cluster's folder. `name` must
 /// be unique.
-pub fn try_requests(objects: &dyn Objects, name: &str) -> Result<(), Unavailable> {
+pub fn try_requests(objects: &dyn BucketObjects, name: &str) -> Result<(), Unavailable> {
     objects.list(name)?;
     objects.put(name, Bytes::from_static(PROBE))?;
     let beyond_end = PROBE.len() as u64 + 1;
@@ -206,12 +206,12 @@ mod tests {
     #[test]
     fn the_standbys_are_counted_against_the_setting() {
         for (names, connected_standbys, synchronous_standbys, finding) in [
-            ("", 1, Some(0), Some(Finding::NoStandby)),
-            ("*", 0, Some(0), Some(Finding::StandbyAway)),
-            ("a", 1, Some(0), Some(Finding::StandbyAway)),
-            ("ANY 2 (a, b, c)", 1, None, Some(Finding::StandbyAway)),
-            ("a, b", 1, None, Some(Finding::NoSpareStandby)),
-            ("2 (a, b)", 2, Some(2), Some(Finding::NoSpareStandby)),
+            ("", 1, Some(0), Some(ServiceFinding::NoStandby)),
+            ("*", 0, Some(0), Some(ServiceFinding::StandbyAway)),
+            ("a", 1, Some(0), Some(ServiceFinding::StandbyAway)),
+            ("ANY 2 (a, b, c)", 1, None, Some(ServiceFinding::StandbyAway)),
+            ("a, b", 1, None, Some(ServiceFinding::NoSpareStandby)),
+            ("2 (a, b)", 2, Some(2), Some(ServiceFinding::NoSpareStandby)),
             ("ANY 1 (\"db-2\",\"db-3\")", 2, None, None),
             ("FIRST 1(a, b)", 2, Some(1), None),
         ] {

@@ -2,7 +2,7 @@
 
 /// Why no broker may serve.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Halt {
+pub enum HaltReason {
     /// The cluster has moved out of this database.
     Left,
     /// The adoption of a single node is not final.
@@ -13,7 +13,7 @@ pub enum Halt {
     Loss(String),
 }
 
-impl Halt {
+impl HaltReason {
     /// An unknown reason counts as a loss, after which a restore fences all clients.
     pub fn from_reason(stored: String) -> Self {
         let known = [Self::Left, Self::Draft, Self::Restoring].into_iter().find(|halt| halt.reason() == stored);
@@ -50,18 +50,18 @@ impl Halt {
 
 #[cfg(test)]
 mod tests {
-    use super::Halt;
+    use super::HaltReason;
 
     #[test]
     fn stored_reasons_keep_their_meaning() {
         for (stored, halt) in [
-            ("it has left this database", Halt::Left),
-            ("it is the draft of an adoption", Halt::Draft),
-            ("a restore has begun and not finished", Halt::Restoring),
-            ("it lacks frame 7", Halt::Loss("it lacks frame 7".to_owned())),
+            ("it has left this database", HaltReason::Left),
+            ("it is the draft of an adoption", HaltReason::Draft),
+            ("a restore has begun and not finished", HaltReason::Restoring),
+            ("it lacks frame 7", HaltReason::Loss("it lacks frame 7".to_owned())),
         ] {
             assert_eq!(halt.reason(), stored);
-            assert_eq!(Halt::from_reason(stored.to_owned()), halt);
+            assert_eq!(HaltReason::from_reason(stored.to_owned()), halt);
         }
     }
 }

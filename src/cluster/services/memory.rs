@@ -13,8 +13,8 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 
 use crate::journal::format::Frame;
 use crate::services::backend::{
-    Bounds, Halt, Identity, Listed, MEMBER_MS, Member, Objects, Outage, Position, READ_BYTES, Roster, Row,
-    SharedJournal, Timeline, Unavailable,
+    BucketObjects, ClusterIdentity, DatabaseTimeline, FramePosition, FrameRow, HaltReason, JournalBounds, ListedObject,
+    MEMBER_MS, MemberRoster, Outage, READ_BYTES, RosterRow, SharedJournal, Unavailable,
 };
 
 /// What happens to one call of the database.
@@ -44,30 +44,30 @@ pub struct MemJournal {
 }
 
 /// Runs before each `append`, so that a test can act while a frame is on its way.
-pub type BeforeAppend = Arc<dyn Fn(&Row) + Send + Sync>;
+pub type BeforeAppend = Arc<dyn Fn(&FrameRow) + Send + Sync>;
 
 #[derive(Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 struct Database {
-    identity: Option<Identity>,
-    tables: [SortedMap<i64, Row>; 3],
+    identity: Option<ClusterIdentity>,
+    tables: [SortedMap<i64, FrameRow>; 3],
     /// The number of the newest frame that the standby has.
     replicated: i64,
     /// Each with the time of its last announcement.
-    members: SortedMap<i32, (Member, i64)>,
+    members: SortedMap<i32, (RosterRow, i64)>,
     now_ms: i64,
     faults: VecDeque<JournalFault>,
-    late: Vec<(u8, Position, Row)>,
+    late: Vec<(u8, FramePosition, FrameRow)>,
     before_append: Option<BeforeAppend>,
     is_away: bool,
     lacks_standby: bool,
     promotions: u32,
     /// The last trim: the newest frame at that time, the lap of the table, and its rows.
-    last_trim: Option<(i64, i64, SortedMap<i64, Row>)>,
+    last_trim: Option<(i64, i64, SortedMap<i64, FrameRow>)>,
 }
 
 /// Returns a frame as it would be with at most `most` of its entries, and how many that are.
-pub fn first_entries(row: &Row, most: usize) -> (Row, usize) {
+pub fn first_entries(row: &FrameRow, most: usize) -> (FrameRow, usize) {
     let mut frame = Frame::decode(row, u8::MAX).unwrap_or_default();
     frame.entries.truncate(most);
     (frame.encode(row.at), frame.entries.len())
@@ -79,21 +79,21 @@ fn unavailable(what: &str) -> Unavailable {
 
 impl Database {
     #[expect(clippy::indexing_slicing, reason = "the remainder is below 3")]
-    fn table(&mut self, lap: i64) -> &mut SortedMap<i64, Row> {
+    fn table(&mut self, lap: i64) -> &mut SortedMap<i64, FrameRow> {
         &mut self.tables[usize::try_from(lap.rem_euclid(3)).unwrap_or(0)]
     }
 
-    fn rows(&self) -> impl Iterator<Item = &Row> {
+    fn rows(&self) -> impl Iterator<Item = &FrameRow> {
         self.tables.iter().flat_map(SortedMap::values)
     }
 
-    fn contains(&self, at: Position) -> bool {
+    fn contains(&self, at: FramePosition) -> bool {
         self.tables.iter().any(|table| table.get(&at.number).is_some_and(|row| row.at.writer == at.writer))
     }
 
-    fn append(&mut self, after: Position, row: &Row) -> bool {
+    fn append(&mut self, after: FramePosition, row: &FrameRow) -> bool {
         let holds =
-            |table: &SortedMap<i64, Row>| table.get(&after.number).is_some_and(|it| it.at.writer == after.writer);
+            |table: &SortedMap<i64, FrameRow>| table.get(&after.number).is_some_and(|it| it.at.writer == after.writer);
         let follows = holds(self.table(after.lap)) || holds(self.table(after.lap - 1));
         let is_free = !self.table(after.lap).contains_key(&row.at.number);
         let appends = is_free && (follows || is_in(Bug::AppendWithoutPredecessor));
@@ -109,8 +109,8 @@ impl Database {
         self.late.clear();
     }
 
-    fn create(&mut self, id: &str, first: &Row) {
-        let identity = Some(Identity { id: id.to_owned(), halted: None });
+    fn create(&mut self, id: &str, first: &FrameRow) {
+        let identity = Some(ClusterIdentity { id: id.to_owned(), halted: None });
         let faults = std::mem::take(&mut self.faults);
         let promotions = self.promotions;
         let now_ms = self.now_ms;
@@ -172,11 +172,11 @@ impl MemJournal {
     }
 
     /// Connects in a way that still works while the database is away for all others.
-    pub fn unaffected(&self) -> crate::Connect {
+    pub fn unaffected(&self) -> crate::ConnectDatabase {
         self.unaffected_while(Arc::new(AtomicBool::new(true)))
     }
 
-    pub fn unaffected_while(&self, is_unaffected: Arc<AtomicBool>) -> crate::Connect {
+    pub fn unaffected_while(&self, is_unaffected: Arc<AtomicBool>) -> crate::ConnectDatabase {
         let journal = Self { is_unaffected, ..self.clone() };
         Arc::new(move || Box::new(journal.clone()))
     }
@@ -193,8 +193,8 @@ impl MemJournal {
     }
 
     /// Returns the positions of all frames in order. A fork of the chain shows as a number that occurs twice.
-    pub fn positions(&self) -> Vec<Position> {
-        let mut positions: Vec<Position> = self.database.lock().rows().map(|row| row.at).collect();
+    pub fn positions(&self) -> Vec<FramePosition> {
+        let mut positions: Vec<FramePosition> = self.database.lock().rows().map(|row| row.at).collect();
         positions.sort_unstable();
         positions
     }
@@ -225,7 +225,7 @@ impl MemJournal {
         *database = Database { promotions: database.promotions + 1, ..Database::default() };
     }
 
-    pub fn halted(&self) -> Option<Halt> {
+    pub fn halted(&self) -> Option<HaltReason> {
         self.database.lock().identity.as_ref()?.halted.clone()
     }
 
@@ -238,11 +238,11 @@ impl MemJournal {
 }
 
 impl SharedJournal for MemJournal {
-    fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {
+    fn identity(&mut self) -> Result<Option<ClusterIdentity>, Unavailable> {
         Ok(self.call()?.identity.clone())
     }
 
-    fn create(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+    fn create(&mut self, id: &str, first: &FrameRow) -> Result<(), Unavailable> {
         let mut database = self.call()?;
         if database.identity.is_none() {
             database.create(id, first);
@@ -250,11 +250,11 @@ impl SharedJournal for MemJournal {
         Ok(())
     }
 
-    fn recreate(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+    fn recreate(&mut self, id: &str, first: &FrameRow) -> Result<(), Unavailable> {
         self.call().map(|mut database| database.create(id, first))
     }
 
-    fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
+    fn append(&mut self, after: FramePosition, row: &FrameRow) -> Result<bool, Unavailable> {
         let hook = self.database.lock().before_append.clone();
         if let Some(hook) = hook {
             hook(row);
@@ -275,10 +275,10 @@ impl SharedJournal for MemJournal {
         if fault == JournalFault::Pass { Ok(appended) } else { Err(unavailable("database")) }
     }
 
-    fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
+    fn read(&mut self, after: FramePosition) -> Result<Vec<FrameRow>, Unavailable> {
         let mut database = self.call()?;
         let mut bytes = 0;
-        let fits = |row: &&Row| {
+        let fits = |row: &&FrameRow| {
             let is_first = bytes == 0;
             bytes += row.body.len();
             is_first || bytes <= READ_BYTES
@@ -286,18 +286,18 @@ impl SharedJournal for MemJournal {
         Ok(database.table(after.lap).range(after.number + 1..).map(|(_, row)| row).take_while(fits).cloned().collect())
     }
 
-    fn contains(&mut self, at: Position) -> Result<bool, Unavailable> {
+    fn contains(&mut self, at: FramePosition) -> Result<bool, Unavailable> {
         Ok(self.call()?.contains(at))
     }
 
-    fn bounds(&mut self) -> Result<Bounds, Unavailable> {
+    fn bounds(&mut self) -> Result<JournalBounds, Unavailable> {
         let database = self.call()?;
         let positions = || database.rows().map(|row| row.at);
         let (first, last) = positions().min().zip(positions().max()).ok_or_else(|| unavailable("empty database"))?;
-        Ok(Bounds { first, last, bytes: database.rows().map(|row| row.body.len() as u64).sum() })
+        Ok(JournalBounds { first, last, bytes: database.rows().map(|row| row.body.len() as u64).sum() })
     }
 
-    fn trim(&mut self, at: Position) -> Result<bool, Unavailable> {
+    fn trim(&mut self, at: FramePosition) -> Result<bool, Unavailable> {
         let mut database = self.call()?;
         let is_current = database.contains(at) || is_in(Bug::TrimWithoutPosition);
         let table = database.table(at.lap + 1);
@@ -309,11 +309,11 @@ impl SharedJournal for MemJournal {
         Ok(trims)
     }
 
-    fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable> {
+    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<MemberRoster, Unavailable> {
         let mut database = self.call()?;
         let now_ms = database.now_ms;
         let is_taken =
-            |me: &Member, (it, seen_ms): &(Member, i64)| it.writer != me.writer && now_ms - seen_ms < MEMBER_MS;
+            |me: &RosterRow, (it, seen_ms): &(RosterRow, i64)| it.writer != me.writer && now_ms - seen_ms < MEMBER_MS;
         if let Some(me) = me.filter(|me| leads || !database.members.get(&me.node).is_some_and(|row| is_taken(me, row)))
         {
             database.members.insert(me.node, (me.clone(), now_ms));
@@ -323,8 +323,8 @@ impl SharedJournal for MemJournal {
             let rows = database.members.values().filter(|(_, seen_ms)| (now_ms - seen_ms < MEMBER_MS) == is_live);
             rows.map(|(member, _)| member.clone()).collect()
         };
-        let timeline = Timeline { system: 1, number: database.promotions.into() };
-        Ok(Roster {
+        let timeline = DatabaseTimeline { system: 1, number: database.promotions.into() };
+        Ok(MemberRoster {
             members: rows(true),
             absent: rows(false),
             halted,
@@ -354,7 +354,7 @@ impl SharedJournal for MemJournal {
         Ok(())
     }
 
-    fn halt(&mut self, halt: &Halt) -> Result<(), Unavailable> {
+    fn halt(&mut self, halt: &HaltReason) -> Result<(), Unavailable> {
         let mut database = self.call()?;
         let identity = database.identity.as_mut().ok_or_else(|| unavailable("empty database"))?;
         identity.halted.get_or_insert_with(|| halt.clone());
@@ -440,11 +440,11 @@ impl MemObjects {
     }
 }
 
-fn listed(folder: &str, (name, bytes): (&String, &Bytes)) -> Option<Listed> {
-    Some(Listed { name: name.strip_prefix(folder)?.strip_prefix('/')?.to_owned(), bytes: bytes.len() as u64 })
+fn listed(folder: &str, (name, bytes): (&String, &Bytes)) -> Option<ListedObject> {
+    Some(ListedObject { name: name.strip_prefix(folder)?.strip_prefix('/')?.to_owned(), bytes: bytes.len() as u64 })
 }
 
-impl Objects for MemObjects {
+impl BucketObjects for MemObjects {
     fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
         let hook = self.0.lock().before_put.clone();
         if let Some(hook) = hook {
@@ -465,11 +465,11 @@ impl Objects for MemObjects {
         Ok(Some(range.map_or_else(|| bytes.clone(), |range| bytes.slice(within(range.start)..within(range.end)))))
     }
 
-    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+    fn list(&self, folder: &str) -> Result<Vec<ListedObject>, Unavailable> {
         self.list_after(folder, "", usize::MAX)
     }
 
-    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<ListedObject>, Unavailable> {
         let first = format!("{folder}/{after}\0");
         self.call(|objects| objects.range(first..).map_while(|object| listed(folder, object)).take(most).collect())
     }

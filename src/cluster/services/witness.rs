@@ -9,7 +9,7 @@ use bytes::Bytes;
 use oncelog_engine::known_bugs::{Bug, is_in};
 
 use crate::journal::format::ObjectName;
-use crate::services::backend::{Position, Unavailable};
+use crate::services::backend::{FramePosition, Unavailable};
 use crate::state::replicated_state::ReplicatedState;
 
 #[derive(Default)]
@@ -104,7 +104,7 @@ impl ReplicatedState {
         self.witness.lock().upload = None;
     }
 
-    pub fn last_checkpoint_at(&self) -> Option<Position> {
+    pub fn last_checkpoint_at(&self) -> Option<FramePosition> {
         self.state.lock().checkpoints.last().map(|last| last.at)
     }
 

@@ -8,9 +8,9 @@ use oncelog_engine::log::segments::FileKind;
 
 use crate::cache::chunks::Local;
 use crate::checkpoints::manifest::{ListedFile, Manifest};
-use crate::journal::format::{Entry, FileNumber, Place};
+use crate::journal::format::{BucketPlace, Entry, FileNumber};
 use crate::state::file::{Content, ReplicatedFile};
-use crate::state::spans::Spans;
+use crate::state::spans::ByteSpans;
 
 pub(crate) type Dir = SortedMap<String, Arc<ReplicatedFile>>;
 
@@ -183,20 +183,20 @@ fn change(content: &mut Content, entry: &Entry) -> io::Result<()> {
         if used.start > sent {
             return gap(used.start, sent);
         }
-        Arc::make_mut(&mut content.pieces).put(used.clone(), Place::Piece(*piece));
+        Arc::make_mut(&mut content.pieces).put(used.clone(), BucketPlace::Piece(*piece));
         content.sent = sent.max(used.end);
         content.size = content.size.max(used.end);
         // Eviction frees only chunks.
         let in_memory = content.local.all().first().filter(|span| matches!(span.value, Local::Memory(_)));
         if in_memory.is_some_and(|span| span.range.end == content.size && content.pieces.covers(&span.range)) {
-            content.local = Spans::default();
+            content.local = ByteSpans::default();
         }
     } else if let Entry::Paged { used, page, .. } = entry {
         if used.end > sent {
             return gap(used.end, sent);
         }
         let pieces = Arc::make_mut(&mut content.pieces);
-        pieces.put(used.clone(), Place::Page(Arc::clone(page)));
+        pieces.put(used.clone(), BucketPlace::Page(Arc::clone(page)));
         pieces.shrink_to_fit();
     } else if let Entry::Truncate { length, .. } = entry {
         content.truncate(*length);

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use crate::cache::chunks::{Cache, Chunk, Local, as_usize};
-use crate::checkpoints::lifetime::Lifetime;
-use crate::journal::format::{FileNumber, Piece, Place};
-use crate::state::spans::{Span, Spans};
+use crate::checkpoints::lifetime::RecordLifetime;
+use crate::journal::format::{BucketPlace, FileNumber, Piece};
+use crate::state::spans::{ByteSpan, ByteSpans};
 
 /// The locks are taken in the order `changing`, `ReplicatedState::state`, `content`.
 pub(crate) struct ReplicatedFile {
@@ -37,18 +37,18 @@ pub(crate) struct Content {
     /// What uploads have taken beyond that length, and the next append still has to count.
     pub(crate) uploaded_unmetered: u64,
     /// That of the last append that went to the bucket.
-    pub(crate) lifetime: Lifetime,
+    pub(crate) lifetime: RecordLifetime,
     pub(crate) modified_ms: i64,
     /// A cut shares them.
-    pub(crate) pieces: Arc<Spans<Place>>,
-    pub(crate) local: Spans<Local>,
+    pub(crate) pieces: Arc<ByteSpans<BucketPlace>>,
+    pub(crate) local: ByteSpans<Local>,
 }
 
 /// Where the bytes at a position are, and up to where.
-pub(crate) enum Source {
+pub(crate) enum ByteLocation {
     Local(Local, u64),
     /// With the file's count of truncations.
-    Bucket(Span<Place>, u64),
+    Bucket(ByteSpan<BucketPlace>, u64),
     End,
 }
 
@@ -89,11 +89,11 @@ impl ReplicatedFile {
         let end = pos + parts.iter().map(|part| part.len() as u64).sum::<u64>();
         let (start, local) = match last {
             _ if end == pos => return Ok(()),
-            Some(Span { value: Local::Chunk(chunk), .. }) if takes_more => {
+            Some(ByteSpan { value: Local::Chunk(chunk), .. }) if takes_more => {
                 chunk.append(parts)?;
                 (pos, Local::Chunk(chunk))
             }
-            Some(Span { value: Local::Memory(bytes), range }) if range.start == 0 => {
+            Some(ByteSpan { value: Local::Memory(bytes), range }) if range.start == 0 => {
                 (0, from_front(cache, bytes.get(..as_usize(pos)).ok_or(io::ErrorKind::UnexpectedEof)?, parts, end)?)
             }
             None if pos == 0 => (0, from_front(cache, &[], parts, end)?),
@@ -109,12 +109,12 @@ impl ReplicatedFile {
         Ok(())
     }
 
-    pub(crate) fn locate(&self, pos: u64) -> io::Result<Source> {
+    pub(crate) fn locate(&self, pos: u64) -> io::Result<ByteLocation> {
         let content = self.content.lock();
         match (content.local.find(pos), content.pieces.find(pos)) {
-            _ if pos >= content.size => Ok(Source::End),
-            (Some(span), _) => Ok(Source::Local(span.value.clone(), span.range.end)),
-            (None, Some(span)) => Ok(Source::Bucket(span.clone(), content.truncations)),
+            _ if pos >= content.size => Ok(ByteLocation::End),
+            (Some(span), _) => Ok(ByteLocation::Local(span.value.clone(), span.range.end)),
+            (None, Some(span)) => Ok(ByteLocation::Bucket(span.clone(), content.truncations)),
             (None, None) => Err(io::Error::other(format!("byte {pos} is neither in the cache nor in the bucket"))),
         }
     }
@@ -127,7 +127,7 @@ impl Uncached {
         let changing = self.replicated.changing.try_lock().filter(|_| bytes.len() as u64 <= cache.sizes.part_bytes);
         let before = changing.as_ref().and_then(|_| self.chunk_before(cache));
         let (start, chunk) = match before {
-            Some(Span { range, value: chunk }) => (range.start, chunk.append_unread(bytes).map(|()| chunk)?),
+            Some(ByteSpan { range, value: chunk }) => (range.start, chunk.append_unread(bytes).map(|()| chunk)?),
             None => {
                 drop(changing);
                 let chunk = cache.chunk(self.piece.at, &[])?;
@@ -142,13 +142,15 @@ impl Uncached {
     }
 
     /// Returns the chunk that ends where the piece begins, if that may take it.
-    fn chunk_before(&self, cache: &Cache) -> Option<Span<Arc<Chunk>>> {
+    fn chunk_before(&self, cache: &Cache) -> Option<ByteSpan<Arc<Chunk>>> {
         let at = self.piece.at;
         let content = self.replicated.content.lock();
-        let Span { range, value: Local::Chunk(chunk) } = content.local.find(at.checked_sub(1)?)? else { return None };
+        let ByteSpan { range, value: Local::Chunk(chunk) } = content.local.find(at.checked_sub(1)?)? else {
+            return None;
+        };
         let is_adjacent = self.used.start == at && range.end == at && chunk.end() == at;
         let has_room = self.used.end - chunk.at <= cache.chunk_limit(true);
-        (is_adjacent && has_room).then(|| Span { range: range.clone(), value: Arc::clone(chunk) })
+        (is_adjacent && has_room).then(|| ByteSpan { range: range.clone(), value: Arc::clone(chunk) })
     }
 }
 
@@ -181,7 +183,7 @@ impl Content {
 }
 
 /// Appends a range that must be wholly in `local` to `into`, verified.
-pub(crate) fn read_held(local: &Spans<Local>, range: &Range<u64>, into: &mut Vec<u8>) -> io::Result<()> {
+pub(crate) fn read_held(local: &ByteSpans<Local>, range: &Range<u64>, into: &mut Vec<u8>) -> io::Result<()> {
     if !local.covers(range) {
         return Err(io::Error::other(format!("bytes {range:?} are neither in the cache nor in the bucket")));
     }

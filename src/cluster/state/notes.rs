@@ -7,10 +7,10 @@ use oncelog_store::names::RESTORED;
 
 use crate::checkpoints::manifest::Manifest;
 use crate::journal::format::Entry;
-use crate::journal::writer::Writer;
-use crate::services::backend::{Position, Timeline};
+use crate::journal::writer::LeaderWriter;
+use crate::services::backend::{DatabaseTimeline, FramePosition};
 use crate::state::directory::Directory;
-use crate::state::replicated_state::State;
+use crate::state::replicated_state::LockedState;
 
 const TERM: &str = "term.";
 const TIMELINE: &str = "timeline.";
@@ -42,7 +42,7 @@ pub(crate) struct Term {
 }
 
 impl Term {
-    pub(crate) fn ending_with(at: Position) -> Self {
+    pub(crate) fn ending_with(at: FramePosition) -> Self {
         Self { last: at.number, writer: at.writer }
     }
 
@@ -54,30 +54,30 @@ impl Term {
         name_of(TERM, [self.last, self.writer])
     }
 
-    pub(crate) fn includes(self, at: Position) -> bool {
+    pub(crate) fn includes(self, at: FramePosition) -> bool {
         at.writer == self.writer && at.number <= self.last
     }
 }
 
-fn timeline_named(dir: &str) -> Option<Timeline> {
-    numbers_of(TIMELINE, dir).map(|[system, number]| Timeline { system, number })
+fn timeline_named(dir: &str) -> Option<DatabaseTimeline> {
+    numbers_of(TIMELINE, dir).map(|[system, number]| DatabaseTimeline { system, number })
 }
 
 /// The timeline that this entry notes, if it notes one.
-pub(crate) fn timeline_noted_by(entry: &Entry) -> Option<Timeline> {
+pub(crate) fn timeline_noted_by(entry: &Entry) -> Option<DatabaseTimeline> {
     if let Entry::CreateDir(dir) | Entry::Rename { to: dir, .. } = entry { timeline_named(dir) } else { None }
 }
 
 /// A take-over on another timeline, from a leader that has neither resigned nor shown a sign of life.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Doubt {
+pub struct TakeoverDoubt {
     /// Commits from this time on may be lost. It is that of the last sign, or else of the last checkpoint.
     pub since_wall_ms: i64,
     /// Whether the new leader fences all clients, as after a restore.
     pub fences: bool,
 }
 
-impl Doubt {
+impl TakeoverDoubt {
     fn name(self) -> String {
         name_of(DOUBT, [self.since_wall_ms, self.fences.into()])
     }
@@ -88,7 +88,7 @@ impl Doubt {
     }
 }
 
-/// The time in which acknowledged commits may be lost, after one or more take-overs in [doubt](Doubt).
+/// The time in which acknowledged commits may be lost, after one or more take-overs in [doubt](TakeoverDoubt).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PossibleLoss {
     pub since_wall_ms: i64,
@@ -150,7 +150,7 @@ impl Directory {
     }
 
     /// The timeline on which the journal is known to be whole.
-    pub(crate) fn timeline(&self) -> Option<Timeline> {
+    pub(crate) fn timeline(&self) -> Option<DatabaseTimeline> {
         self.notes(TIMELINE).find_map(timeline_named)
     }
 
@@ -159,14 +159,14 @@ impl Directory {
     }
 
     /// The last one.
-    pub(crate) fn doubt(&self) -> Option<Doubt> {
+    pub(crate) fn doubt(&self) -> Option<TakeoverDoubt> {
         let [since_wall_ms, fences] = self.notes(DOUBT).find_map(|dir| numbers_of(DOUBT, dir))?;
-        Some(Doubt { since_wall_ms, fences: fences != 0 })
+        Some(TakeoverDoubt { since_wall_ms, fences: fences != 0 })
     }
 }
 
 /// One entry replaces a note, so that every prefix of the journal has exactly one of its kind.
-fn replace(state: &mut State, old: Option<String>, new: String) -> Result<(), StoreError> {
+fn replace(state: &mut LockedState, old: Option<String>, new: String) -> Result<(), StoreError> {
     match old {
         Some(old) if old == new => Ok(()),
         Some(from) => state.send(Entry::Rename { from, to: new }).map_err(unsent),
@@ -178,9 +178,9 @@ fn unsent(error: std::io::Error) -> StoreError {
     StoreError::from_write("a note of the cluster", &error)
 }
 
-impl Writer {
+impl LeaderWriter {
     /// Notes the frame that this leader's claim follows. The last leader may upload a rescue after that frame is trimmed.
-    pub fn note_predecessor(&self, last: Position) -> Result<(), StoreError> {
+    pub fn note_predecessor(&self, last: FramePosition) -> Result<(), StoreError> {
         let mut state = self.replicated_state.state.lock();
         for old in state.directory.terms().iter().rev().skip(MAX_TERMS - 1) {
             state.send(Entry::RemoveDir(old.name())).map_err(unsent)?;
@@ -189,8 +189,8 @@ impl Writer {
     }
 
     /// The note is confirmed only after all earlier frames, so a timeline that has it has lost none of them.
-    pub fn note_timeline(&self, timeline: Timeline) -> Result<(), StoreError> {
-        let name = |timeline: Timeline| name_of(TIMELINE, [timeline.system, timeline.number]);
+    pub fn note_timeline(&self, timeline: DatabaseTimeline) -> Result<(), StoreError> {
+        let name = |timeline: DatabaseTimeline| name_of(TIMELINE, [timeline.system, timeline.number]);
         let mut state = self.replicated_state.state.lock();
         let old = state.directory.timeline().map(name);
         if old.as_ref().is_some_and(|old| *old != name(timeline)) {
@@ -220,13 +220,13 @@ impl Writer {
 
     /// Call this before recovery, which fences, and before the new timeline is noted. If this leader ends in between, the
     /// next one then finds the mark, or is in doubt itself.
-    pub fn note_doubt(&self, mut doubt: Doubt) -> Result<(), StoreError> {
+    pub fn note_doubt(&self, mut doubt: TakeoverDoubt) -> Result<(), StoreError> {
         let mut state = self.replicated_state.state.lock();
         let old = state.directory.doubt();
         let is_marked = state.directory.dirs().contains_key(RESTORED);
         // The last leader has served nobody if it has not removed the mark, so the earlier loss still counts.
         if let Some(unfinished) = old.filter(|old| old.fences && is_marked) {
-            doubt = Doubt { since_wall_ms: doubt.since_wall_ms.min(unfinished.since_wall_ms), fences: true };
+            doubt = TakeoverDoubt { since_wall_ms: doubt.since_wall_ms.min(unfinished.since_wall_ms), fences: true };
         }
         let mut loss =
             PossibleLoss { since_wall_ms: doubt.since_wall_ms, found_wall_ms: self.replicated_state.now().wall_ms };
@@ -238,7 +238,7 @@ impl Writer {
             loss.since_wall_ms = loss.since_wall_ms.min(earlier.since_wall_ms);
         }
         replace(&mut state, earlier.map(PossibleLoss::name), loss.name())?;
-        replace(&mut state, old.map(Doubt::name), doubt.name())?;
+        replace(&mut state, old.map(TakeoverDoubt::name), doubt.name())?;
         if doubt.fences && !is_marked {
             state.send(Entry::CreateDir(RESTORED.to_owned())).map_err(unsent)?;
         }

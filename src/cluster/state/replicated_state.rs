@@ -10,45 +10,45 @@ use parking_lot::Mutex;
 use oncelog_engine::Now;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::log::Incarnations;
-use oncelog_store::meta::Replica;
+use oncelog_store::meta::MetaReplica;
 use oncelog_store::names::META;
 use oncelog_store::{StoreError, parallel};
 
-use crate::Sizes;
+use crate::ClusterSizes;
 use crate::cache::chunks::{Cache, as_usize};
 use crate::cache::downloads::Downloads;
 use crate::cache::view::is_segment;
 use crate::checkpoints::layers::{Key, decode_records};
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::Deletion;
-use crate::journal::format::{Entry, Place, Retained, check_format};
+use crate::journal::format::{BucketPlace, Entry, RetainedCheckpoint, check_format};
 use crate::journal::queue::Queue;
-use crate::members::Contact;
+use crate::members::MemberContact;
 use crate::services::backend::Unavailable;
 use crate::services::bucket::Bucket;
 use crate::services::witness::Witness;
 use crate::state::directory::Directory;
 use crate::state::file::ReplicatedFile;
-use crate::state::notes::{Doubt, PossibleLoss};
-use crate::state::spans::Spans;
+use crate::state::notes::{PossibleLoss, TakeoverDoubt};
+use crate::state::spans::ByteSpans;
 use crate::state::unconfirmed::Unconfirmed;
-use crate::{Limits, Setup};
+use crate::{ClusterLimits, ClusterSetup};
 
 /// The locks are taken in the order `replica`, `state`.
 pub struct ReplicatedState {
-    pub(crate) setup: Setup,
+    pub(crate) setup: ClusterSetup,
     pub(crate) bucket: Bucket,
     pub(crate) cache: Arc<Cache>,
     pub(crate) downloads: Downloads,
-    pub(crate) replica: Mutex<Replica>,
+    pub(crate) replica: Mutex<MetaReplica>,
     /// Never held during I/O.
-    pub(crate) state: Mutex<State>,
+    pub(crate) state: Mutex<LockedState>,
     pub(crate) witness: Mutex<Witness>,
     pub(crate) counters: Counters,
 }
 
 #[derive(Default)]
-pub(crate) struct State {
+pub(crate) struct LockedState {
     /// The format that the cluster writes.
     pub(crate) format: u8,
     pub(crate) directory: Directory,
@@ -60,7 +60,7 @@ pub(crate) struct State {
     /// A follower folds them after each checkpoint, however few they are, so that its replica keeps no deleted row.
     has_followed_checkpoint: bool,
     /// From format 2 on, this may have only the newest.
-    pub(crate) checkpoints: Vec<Retained>,
+    pub(crate) checkpoints: Vec<RetainedCheckpoint>,
     /// The newest one that this broker has applied or formed.
     pub(crate) last_deletion: Option<Deletion>,
     /// The files with the ends of the pieces that a follower has learned of since it last [tidied](ReplicatedState::tidy).
@@ -88,7 +88,7 @@ pub(crate) struct Counters {
 
 /// What a replicated state can tell without I/O.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Counts {
+pub struct StateCounts {
     pub cache_bytes: u64,
     /// Reads that needed a download.
     pub misses: u64,
@@ -100,14 +100,14 @@ pub struct Counts {
     pub unreadable_objects: usize,
     /// Confirmed frames that the database had lost, and that were appended again.
     pub resent_frames: u64,
-    pub last_checkpoint: Option<Retained>,
+    pub last_checkpoint: Option<RetainedCheckpoint>,
     /// When this leader last gave a sign of life.
     pub sign_wall_ms: Option<i64>,
     /// The time of the last state that this leader has saved without its database.
     pub rescue_wall_ms: Option<i64>,
 }
 
-impl State {
+impl LockedState {
     /// Changes nothing if it fails.
     pub(crate) fn apply(&mut self, entry: &Entry) -> std::io::Result<()> {
         if let Entry::Rows(commit) = entry {
@@ -147,9 +147,12 @@ impl State {
 
 impl ReplicatedState {
     /// Starts from a checkpoint, or from nothing. Of the checkpoint's bytes only `meta.db` is downloaded.
-    pub(crate) fn load(setup: Setup, bucket: Bucket, manifest: Option<Manifest>) -> Result<Self, StoreError> {
+    pub(crate) fn load(setup: ClusterSetup, bucket: Bucket, manifest: Option<Manifest>) -> Result<Self, StoreError> {
         let (replica, state) = match manifest {
-            None => (Replica::create(&setup.cache_root)?, State { format: setup.format, ..State::default() }),
+            None => (
+                MetaReplica::create(&setup.cache_root)?,
+                LockedState { format: setup.format, ..LockedState::default() },
+            ),
             Some(mut manifest) => {
                 let format = manifest.format;
                 check_format("the newest checkpoint", format, setup.format)?;
@@ -158,7 +161,10 @@ impl ReplicatedState {
                 let directory = Directory::of(manifest);
                 let directory =
                     directory.map_err(|error| StoreError::damaged(format!("the newest manifest: {error}")))?;
-                (Replica::open(&setup.cache_root)?, State { format, directory, checkpoints, ..State::default() })
+                (
+                    MetaReplica::open(&setup.cache_root)?,
+                    LockedState { format, directory, checkpoints, ..LockedState::default() },
+                )
             }
         };
         let cache = Cache::create(Arc::clone(&setup.cache), setup.sizes)?;
@@ -225,14 +231,14 @@ impl ReplicatedState {
     }
 
     /// Where the bucket has each file.
-    pub(crate) fn places(&self) -> Vec<Arc<Spans<Place>>> {
+    pub(crate) fn places(&self) -> Vec<Arc<ByteSpans<BucketPlace>>> {
         self.state.lock().directory.files().map(|file| Arc::clone(&file.content.lock().pieces)).collect()
     }
 
     /// Runs `read` on the replica with all confirmed commits in it.
     pub(crate) fn with_replica<T>(
         &self,
-        read: impl FnOnce(&Replica) -> Result<T, StoreError>,
+        read: impl FnOnce(&MetaReplica) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         let mut replica = self.replica.lock();
         let commits = self.state.lock().take_confirmed_commits();
@@ -242,7 +248,7 @@ impl ReplicatedState {
 
     /// Returns all rows as far as they are confirmed.
     pub fn rows(&self) -> Result<LoadedRows, StoreError> {
-        self.with_replica(Replica::load)
+        self.with_replica(MetaReplica::load)
     }
 
     /// Returns the rows of topics and partitions, and the incarnations that a take-over would have.
@@ -252,7 +258,7 @@ impl ReplicatedState {
 
     /// That of the last leader.
     pub fn incarnation(&self) -> Result<i32, StoreError> {
-        self.with_replica(Replica::leaders_incarnation)
+        self.with_replica(MetaReplica::leaders_incarnation)
     }
 
     /// Reads all that is cached, and fails with `Broken` if the local disk has changed any of it.
@@ -326,7 +332,7 @@ impl ReplicatedState {
     }
 
     /// The cluster's last take-over in doubt.
-    pub fn doubt(&self) -> Option<Doubt> {
+    pub fn doubt(&self) -> Option<TakeoverDoubt> {
         self.state.lock().directory.doubt()
     }
 
@@ -340,15 +346,15 @@ impl ReplicatedState {
     }
 
     /// `None` for a command.
-    pub fn contact(&self) -> Option<&Contact> {
+    pub fn contact(&self) -> Option<&MemberContact> {
         self.setup.contact.as_ref()
     }
 
-    pub fn sizes(&self) -> &Sizes {
+    pub fn sizes(&self) -> &ClusterSizes {
         &self.setup.sizes
     }
 
-    pub fn limits(&self) -> Limits {
+    pub fn limits(&self) -> ClusterLimits {
         self.setup.limits
     }
 
@@ -365,13 +371,13 @@ impl ReplicatedState {
         self.setup.timing.pause(ms);
     }
 
-    pub fn counts(&self) -> Counts {
+    pub fn counts(&self) -> StateCounts {
         let Counters { misses, lost_pieces, resent_frames, .. } = &self.counters;
         let [misses, lost_pieces, resent_frames] =
             [misses, lost_pieces, resent_frames].map(|it| it.load(Ordering::Relaxed));
         let last_checkpoint = self.state.lock().checkpoints.last().copied();
         let time = |wall_ms: &AtomicI64| Some(wall_ms.load(Ordering::Relaxed)).filter(|wall_ms| *wall_ms != 0);
-        Counts {
+        StateCounts {
             cache_bytes: self.cache.bytes(),
             misses,
             waiting_downloads: self.downloads.waiting(),
@@ -403,7 +409,7 @@ fn reshapes(entry: &Entry) -> bool {
     }
 }
 
-fn download_meta(setup: &Setup, bucket: &Bucket, manifest: &Manifest) -> Result<(), StoreError> {
+fn download_meta(setup: &ClusterSetup, bucket: &Bucket, manifest: &Manifest) -> Result<(), StoreError> {
     let broken = |error| StoreError::Broken(format!("the cache in data_dir: {error}"));
     let file = setup.cache.create(Path::new(META)).map_err(broken)?;
     manifest.meta.all().iter().try_for_each(|span| {

@@ -3,16 +3,16 @@
 use std::ops::Range;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Span<T> {
+pub(crate) struct ByteSpan<T> {
     pub(crate) range: Range<u64>,
     pub(crate) value: T,
 }
 
 /// Ranges that are sorted, not empty, and do not overlap.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Spans<T>(Vec<Span<T>>);
+pub(crate) struct ByteSpans<T>(Vec<ByteSpan<T>>);
 
-impl<T> Default for Spans<T> {
+impl<T> Default for ByteSpans<T> {
     fn default() -> Self {
         Self(Vec::new())
     }
@@ -28,8 +28,8 @@ pub(crate) fn intersection(one: &Range<u64>, other: &Range<u64>) -> Range<u64> {
     start..one.end.min(other.end).max(start)
 }
 
-impl<T: Clone> Spans<T> {
-    pub(crate) fn all(&self) -> &[Span<T>] {
+impl<T: Clone> ByteSpans<T> {
+    pub(crate) fn all(&self) -> &[ByteSpan<T>] {
         &self.0
     }
 
@@ -38,11 +38,11 @@ impl<T: Clone> Spans<T> {
         first..self.0.partition_point(|span| span.range.start < range.end).max(first)
     }
 
-    pub(crate) fn overlapping(&self, range: &Range<u64>) -> &[Span<T>] {
+    pub(crate) fn overlapping(&self, range: &Range<u64>) -> &[ByteSpan<T>] {
         self.0.get(self.indexes(range)).unwrap_or_default()
     }
 
-    pub(crate) fn find(&self, pos: u64) -> Option<&Span<T>> {
+    pub(crate) fn find(&self, pos: u64) -> Option<&ByteSpan<T>> {
         self.overlapping(&(pos..pos.saturating_add(1))).first()
     }
 
@@ -85,10 +85,10 @@ impl<T: Clone> Spans<T> {
     }
 
     /// Returns the parts of the spans that lie within `range`.
-    pub(crate) fn within(&self, range: &Range<u64>) -> impl Iterator<Item = Span<T>> + use<'_, T> {
+    pub(crate) fn within(&self, range: &Range<u64>) -> impl Iterator<Item = ByteSpan<T>> + use<'_, T> {
         let spans = if range.is_empty() { &[] } else { self.overlapping(range) };
         let range = range.clone();
-        spans.iter().map(move |span| Span { range: intersection(&span.range, &range), value: span.value.clone() })
+        spans.iter().map(move |span| ByteSpan { range: intersection(&span.range, &range), value: span.value.clone() })
     }
 
     /// Returns a copy of the spans that overlap `range`.
@@ -101,11 +101,12 @@ impl<T: Clone> Spans<T> {
             return;
         }
         let old = self.overlapping(&range);
-        let rest =
-            |span: &Span<T>, range: Range<u64>| (!range.is_empty()).then(|| Span { range, value: span.value.clone() });
+        let rest = |span: &ByteSpan<T>, range: Range<u64>| {
+            (!range.is_empty()).then(|| ByteSpan { range, value: span.value.clone() })
+        };
         let before = old.first().and_then(|first| rest(first, first.range.start..range.start));
         let after = old.last().and_then(|last| rest(last, range.end..last.range.end));
         let replaced = self.indexes(&range);
-        self.0.splice(replaced, [before, value.map(|value| Span { range, value }), after].into_iter().flatten());
+        self.0.splice(replaced, [before, value.map(|value| ByteSpan { range, value }), after].into_iter().flatten());
     }
 }

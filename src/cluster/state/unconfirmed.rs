@@ -9,10 +9,10 @@ use oncelog_engine::SortedMap;
 use oncelog_engine::known_bugs::{Bug, is_in};
 
 use crate::journal::format::{Entry, FileNumber};
-use crate::services::backend::Position;
+use crate::services::backend::FramePosition;
 use crate::state::directory::{Dir, Directory};
 use crate::state::file::{Content, ReplicatedFile};
-use crate::state::replicated_state::State;
+use crate::state::replicated_state::LockedState;
 
 /// The files of a directory, by name.
 type Names = SortedMap<String, FileNumber>;
@@ -37,13 +37,13 @@ pub(crate) struct Unconfirmed {
     /// How many of the entries are commits.
     pub(crate) commits: usize,
     /// The last confirmed frame, and when it was confirmed.
-    at: Position,
+    at: FramePosition,
     wall_ms: i64,
 }
 
 /// The files as they were after a confirmed frame.
 pub(crate) struct Confirmed {
-    pub(crate) at: Position,
+    pub(crate) at: FramePosition,
     pub(crate) wall_ms: i64,
     pub(crate) format: u8,
     pub(crate) dirs: SortedMap<String, Names>,
@@ -83,7 +83,7 @@ fn note_path(directory: &Directory, path: &str, notes: &mut Vec<Before>) {
 }
 
 impl Unconfirmed {
-    pub(crate) fn last_confirmed(&self) -> Position {
+    pub(crate) fn last_confirmed(&self) -> FramePosition {
         self.at
     }
 
@@ -95,7 +95,7 @@ impl Unconfirmed {
     }
 
     /// The frame `at` is confirmed, and with it this many entries of the queue.
-    pub(crate) fn confirm(&mut self, entries: u64, at: Position, wall_ms: i64) {
+    pub(crate) fn confirm(&mut self, entries: u64, at: FramePosition, wall_ms: i64) {
         while let Some((_, note)) = self.notes.pop_front_if(|(number, _)| *number <= entries) {
             self.commits -= usize::from(matches!(note, Before::Commit));
         }
@@ -104,7 +104,7 @@ impl Unconfirmed {
     }
 }
 
-impl State {
+impl LockedState {
     /// Returns what `entry` is about to replace.
     pub(crate) fn before(&self, entry: &Entry) -> Vec<Before> {
         let directory = &self.directory;

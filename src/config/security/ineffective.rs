@@ -5,7 +5,9 @@
 use crate::listeners::parts;
 use crate::sources::Entry;
 use crate::values::Values;
-use crate::{AdminAuth, ClientAuth, Config, ConfigError, Listener, ListenerName, Mechanism, Protocol, Tls};
+use crate::{
+    AdminAuth, ClientAuth, Config, ConfigError, ListenerConfig, ListenerName, Mechanism, SecurityProtocol, TlsConfig,
+};
 
 /// The value of `sasl.oauth.issuer` that admits every issuer.
 pub(super) const ANY_ISSUER: &str = "any";
@@ -14,14 +16,17 @@ pub(super) const NO_AUDIENCE: &str = "none";
 
 /// Returns a sentence with the remedy for each such setting.
 pub(crate) fn ineffective(config: &Config, values: &Values) -> Result<Vec<String>, ConfigError> {
-    let any = |test: &dyn Fn(&Listener) -> bool| config.listeners.iter().any(|(_, open)| test(open));
+    let any = |test: &dyn Fn(&ListenerConfig) -> bool| config.listeners.iter().any(|(_, open)| test(open));
     let has_sasl = any(&|open| open.protocol().has_sasl());
     let ports = config.listeners.iter().map(|(_, open)| &open.tls).chain([&config.admin.tls, &config.console.tls]);
-    let tls: Vec<&Tls> = ports.flatten().collect();
+    let tls: Vec<&TlsConfig> = ports.flatten().collect();
     let is_protocol = |entry: &&Entry| parts(&entry.key).is_some_and(|(_, field)| field == "protocol");
-    let chosen: Vec<Protocol> =
-        values.entries().filter(is_protocol).filter_map(|entry| Protocol::read(entry.value.as_str()?)).collect();
-    let is_plaintext_meant = chosen.contains(&Protocol::Plaintext);
+    let chosen: Vec<SecurityProtocol> = values
+        .entries()
+        .filter(is_protocol)
+        .filter_map(|entry| SecurityProtocol::read(entry.value.as_str()?))
+        .collect();
+    let is_plaintext_meant = chosen.contains(&SecurityProtocol::Plaintext);
     let is_auth_off = config.admin.auth == AdminAuth::Off;
     // Kafka's brokers also have a trust store for each other.
     let has_client_cas = values.given("tls.client_ca_file").is_some_and(|entry| !entry.origin.is_kafka_property());
@@ -105,7 +110,7 @@ fn is_external_forgotten(config: &Config, values: &Values) -> bool {
 /// Whether `tls.client_auth` asks for certificates, and neither applies to a listener nor is overridden by one.
 fn is_client_auth_unused(config: &Config, values: &Values) -> Result<bool, ConfigError> {
     let is_overridden = values.entries().any(|entry| parts(&entry.key).is_some_and(|(_, it)| it == "tls.client_auth"));
-    let applies = config.listeners.iter().any(|(_, open)| open.protocol() == Protocol::Ssl);
+    let applies = config.listeners.iter().any(|(_, open)| open.protocol() == SecurityProtocol::Ssl);
     Ok(values.get::<ClientAuth>("tls.client_auth")? != ClientAuth::None && !applies && !is_overridden)
 }
 

@@ -8,11 +8,11 @@ mod tests;
 
 use std::path::{Path, PathBuf};
 
-use super::{AdminAuth, ClientAuth, Config, Listener, Secret};
+use super::{AdminAuth, ClientAuth, Config, ListenerConfig, Secret};
 
 pub(super) use ineffective::ineffective;
 pub(super) use resolve::{resolve, warnings};
-pub use stores::{KeyPairFiles, Source, Store};
+pub use stores::{KeyPairFiles, KeyStore, PemSource};
 
 /// The folder of the data directory that holds the development certificates.
 pub const CERTS_DIR: &str = "certs";
@@ -21,7 +21,7 @@ pub(super) const TLS_VERSIONS: &[&str] = &["TLSv1.2", "TLSv1.3"];
 
 /// Kafka's `security.protocol`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Protocol {
+pub enum SecurityProtocol {
     #[default]
     Plaintext,
     Ssl,
@@ -29,7 +29,7 @@ pub enum Protocol {
     SaslSsl,
 }
 
-impl Protocol {
+impl SecurityProtocol {
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Plaintext => "PLAINTEXT",
@@ -89,10 +89,10 @@ impl Mechanism {
 
 /// The TLS settings of one port. The files have not been opened yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Tls {
+pub struct TlsConfig {
     pub own: KeyPairFiles,
     /// The trusted certificates of clients and their CAs. It is set wherever clients are asked for one.
-    pub client_cas: Option<Store>,
+    pub client_cas: Option<KeyStore>,
     pub client_auth: ClientAuth,
     /// Kafka's `ssl.principal.mapping.rules`.
     pub principal_rules: String,
@@ -102,13 +102,13 @@ pub struct Tls {
     pub cipher_suites: Vec<String>,
 }
 
-impl Tls {
+impl TlsConfig {
     /// TLS with the development certificates of a data directory.
     pub fn dev(data_dir: &Path) -> Self {
         let dir = data_dir.join(CERTS_DIR);
         Self {
             own: KeyPairFiles::files(&dir.join("server.crt"), &dir.join("server.key")),
-            client_cas: Some(Store::file(&dir.join("ca.crt"))),
+            client_cas: Some(KeyStore::file(&dir.join("ca.crt"))),
             client_auth: ClientAuth::None,
             principal_rules: "DEFAULT".to_owned(),
             versions: TLS_VERSIONS.iter().map(ToString::to_string).collect(),
@@ -119,9 +119,9 @@ impl Tls {
 
 /// How OAUTHBEARER tokens are checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OAuth {
+pub struct OAuthConfig {
     /// The keys that sign tokens.
-    pub jwks: Jwks,
+    pub jwks: JwksLocation,
     /// The CAs of an https URL, in place of the system's.
     pub ca_file: Option<PathBuf>,
     /// The required value of the `iss` claim.
@@ -142,7 +142,7 @@ pub struct OAuth {
 
 /// The location of a JSON Web Key Set.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Jwks {
+pub enum JwksLocation {
     File(PathBuf),
     Url(String),
 }
@@ -150,7 +150,7 @@ pub enum Jwks {
 impl Config {
     /// Whether any access control is configured: SASL, client certificates, ACLs or an admin credential.
     pub fn is_secured(&self) -> bool {
-        let is_mutual = |tls: &Option<Tls>| tls.as_ref().is_some_and(|tls| tls.client_auth != ClientAuth::None);
+        let is_mutual = |tls: &Option<TlsConfig>| tls.as_ref().is_some_and(|tls| tls.client_auth != ClientAuth::None);
         self.acl.enabled
             || self.admin.token.is_some()
             || matches!(self.admin.auth, AdminAuth::Required | AdminAuth::Always)
@@ -165,9 +165,10 @@ impl Config {
     /// Whether a user's password opens the admin port. Any client can create a user on an open listener without ACLs. A
     /// password must then not give access to a port that a token or a certificate protects.
     pub fn takes_http_passwords(&self) -> bool {
-        let client_auth = |tls: &Option<Tls>| tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth);
-        let is_open =
-            |listener: &Listener| listener.mechanisms.is_empty() && client_auth(&listener.tls) != ClientAuth::Required;
+        let client_auth = |tls: &Option<TlsConfig>| tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth);
+        let is_open = |listener: &ListenerConfig| {
+            listener.mechanisms.is_empty() && client_auth(&listener.tls) != ClientAuth::Required
+        };
         let is_guarded = self.admin.token.is_some() || client_auth(&self.admin.tls) != ClientAuth::None;
         let proves_nothing = !self.acl.enabled && self.listeners.iter().any(|(_, listener)| is_open(listener));
         self.admin_needs_credentials() && !(is_guarded && proves_nothing)

@@ -6,8 +6,8 @@ use super::ineffective::{ANY_ISSUER, NO_AUDIENCE};
 use crate::syntax::{self, Syntax};
 use crate::values::Values;
 use crate::{
-    AdminAuth, ClientAuth, Config, ConfigError, ConsoleBind, Environment, KeyPairFiles, Listener, Mechanism, OAuth,
-    Protocol, Secret, Source, Store, Tls, users,
+    AdminAuth, ClientAuth, Config, ConfigError, ConsoleBind, Environment, KeyPairFiles, KeyStore, ListenerConfig,
+    Mechanism, OAuthConfig, PemSource, Secret, SecurityProtocol, TlsConfig, users,
 };
 
 fn refuse<T>(why: impl Into<String>) -> Result<T, ConfigError> {
@@ -89,13 +89,22 @@ fn key_pair(values: &Values, prefix: &str) -> Result<Option<KeyPairFiles>, Confi
 }
 
 /// Returns the store that `key` names. A password under the prefix `own` overrides the general one.
-fn store(values: &Values, key: &str, own: &str, password_setting: &'static str) -> Result<Option<Store>, ConfigError> {
+fn store(
+    values: &Values,
+    key: &str,
+    own: &str,
+    password_setting: &'static str,
+) -> Result<Option<KeyStore>, ConfigError> {
     let password = |key: &str| match (values.get::<Option<String>>(key)?, values.get(&format!("{key}_file"))?) {
         (Some(_), Some(_)) => refuse(format!("{key} and {key}_file are both set: keep one of them")),
-        (text, file) => Ok(text.map(|text| Source::Text(Secret::new(text))).or(Option::map(file, Source::File))),
+        (text, file) => Ok(text.map(|text| PemSource::Text(Secret::new(text))).or(Option::map(file, PemSource::File))),
     };
     let password = password(&password_setting.replacen("tls", own, 1))?.or(password(password_setting)?);
-    Ok(values.get::<Option<String>>(key)?.map(|value| Store { source: Source::of(&value), password, password_setting }))
+    Ok(values.get::<Option<String>>(key)?.map(|value| KeyStore {
+        source: PemSource::of(&value),
+        password,
+        password_setting,
+    }))
 }
 
 /// Reads the token that `key` holds, or the file that `key` with `_file` names.
@@ -127,14 +136,14 @@ pub(super) fn oauth_key(values: &Values, prefix: &str, name: &str) -> String {
 }
 
 /// Returns `None` if there are no keys.
-fn oauth(values: &Values, prefix: &str, environment: &Environment) -> Result<Option<OAuth>, ConfigError> {
+fn oauth(values: &Values, prefix: &str, environment: &Environment) -> Result<Option<OAuthConfig>, ConfigError> {
     let key = |name: &str| oauth_key(values, prefix, name);
     let Some(jwks) = values.get::<Option<String>>(&key("jwks"))? else { return Ok(None) };
     let variable = |name: &str| {
         let given = [name.to_lowercase(), name.to_owned()].map(|name| environment.vars.get(&name).cloned());
         given.into_iter().flatten().find(|value| !value.is_empty())
     };
-    Ok(Some(OAuth {
+    Ok(Some(OAuthConfig {
         jwks: syntax::jwks(&jwks).map_err(ConfigError)?,
         ca_file: values.get(&key("ca_file"))?,
         issuer: values.get::<Option<String>>(&key("issuer"))?.filter(|issuer| issuer != ANY_ISSUER),
@@ -150,11 +159,16 @@ fn oauth(values: &Values, prefix: &str, environment: &Environment) -> Result<Opt
 }
 
 /// `key` is `listeners.NAME`.
-fn listener(open: &mut Listener, key: &str, values: &Values, environment: &Environment) -> Result<(), ConfigError> {
+fn listener(
+    open: &mut ListenerConfig,
+    key: &str,
+    values: &Values,
+    environment: &Environment,
+) -> Result<(), ConfigError> {
     open.max_connections = values.get(&format!("{key}.max_connections"))?;
     open.max_connections_per_second = values.get(&format!("{key}.max_connections_per_second"))?;
     let protocol: Option<String> = values.get(&format!("{key}.protocol"))?;
-    let protocol = protocol.as_deref().and_then(Protocol::read).unwrap_or_default();
+    let protocol = protocol.as_deref().and_then(SecurityProtocol::read).unwrap_or_default();
     let check_unused = |part: &str, protocols: &str| {
         if !values.entries().any(|entry| entry.key.starts_with(&format!("{key}.{part}."))) {
             return Ok(());
@@ -163,7 +177,7 @@ fn listener(open: &mut Listener, key: &str, values: &Values, environment: &Envir
     };
     if protocol.has_tls() {
         // The broker-wide setting does not apply to SASL_SSL listeners (KIP-684).
-        let general = if protocol == Protocol::Ssl { values.get("tls.client_auth")? } else { ClientAuth::None };
+        let general = if protocol == SecurityProtocol::Ssl { values.get("tls.client_auth")? } else { ClientAuth::None };
         let own: Option<ClientAuth> = values.get(&format!("{key}.tls.client_auth"))?;
         open.tls = Some(port_tls(values, key, &format!("{key}.tls"), own.unwrap_or(general))?);
     } else {
@@ -189,12 +203,12 @@ fn listener(open: &mut Listener, key: &str, values: &Values, environment: &Envir
 }
 
 /// The settings under the port's `own` prefix override `tls.*`, which overrides the development certificates.
-fn port_tls(values: &Values, port: &str, own: &str, client_auth: ClientAuth) -> Result<Tls, ConfigError> {
+fn port_tls(values: &Values, port: &str, own: &str, client_auth: ClientAuth) -> Result<TlsConfig, ConfigError> {
     let key = |name: &str| {
         Some(format!("{own}.{name}")).filter(|key| values.entry(key).is_some()).unwrap_or_else(|| format!("tls.{name}"))
     };
     let data_dir: PathBuf = values.get("data_dir")?;
-    let dev = values.get::<bool>("tls.dev_certs")?.then(|| Tls::dev(&data_dir));
+    let dev = values.get::<bool>("tls.dev_certs")?.then(|| TlsConfig::dev(&data_dir));
     let (dev_pair, dev_ca) = dev.map(|dev| (dev.own, dev.client_cas)).unzip();
     let Some(pair) = key_pair(values, own)?.or(key_pair(values, "tls")?).or(dev_pair) else {
         return refuse(format!(
@@ -207,7 +221,7 @@ fn port_tls(values: &Values, port: &str, own: &str, client_auth: ClientAuth) -> 
             "{port} asks clients for a certificate and has no CA to check it with: set tls.client_ca_file"
         ));
     }
-    Ok(Tls {
+    Ok(TlsConfig {
         own: pair,
         client_cas,
         client_auth,
@@ -220,9 +234,10 @@ fn port_tls(values: &Values, port: &str, own: &str, client_auth: ClientAuth) -> 
 /// Warnings about settings that are valid but protect less than they seem to.
 pub(crate) fn warnings(config: &Config) -> Vec<String> {
     let mut notes = Vec::new();
-    let requires_cert = |open: &Listener| open.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
-    let authenticates = |open: &Listener| open.protocol().has_sasl() || requires_cert(open);
-    let any = |test: &dyn Fn(&Listener) -> bool| config.listeners.iter().any(|(_, open)| test(open));
+    let requires_cert =
+        |open: &ListenerConfig| open.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
+    let authenticates = |open: &ListenerConfig| open.protocol().has_sasl() || requires_cert(open);
+    let any = |test: &dyn Fn(&ListenerConfig) -> bool| config.listeners.iter().any(|(_, open)| test(open));
     if !config.acl.enabled && (any(&authenticates) || !config.users.is_empty()) {
         notes.extend(config.listeners.iter().filter(|(_, open)| !authenticates(open)).map(|(name, _)| {
             let name = name.as_str();

@@ -7,7 +7,7 @@ use crate::Secret;
 
 /// Where a certificate, a key or a password is.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Source {
+pub enum PemSource {
     File(PathBuf),
     /// The setting has the content itself.
     Text(Secret),
@@ -15,10 +15,10 @@ pub enum Source {
 
 /// Certificates or a key, as PEM or PKCS#12.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Store {
-    pub source: Source,
+pub struct KeyStore {
+    pub source: PemSource,
     /// It is read only if the store is encrypted.
-    pub password: Option<Source>,
+    pub password: Option<PemSource>,
     /// Where a user gives the password, for messages.
     pub password_setting: &'static str,
 }
@@ -27,18 +27,18 @@ pub struct Store {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyPairFiles {
     /// The certificate, followed by its intermediates.
-    pub cert: Store,
-    pub key: Store,
+    pub cert: KeyStore,
+    pub key: KeyStore,
 }
 
-impl Source {
+impl PemSource {
     /// Takes the value of a setting for a file, which may also be PEM text.
     pub(crate) fn of(value: &str) -> Self {
         if value.contains("-----BEGIN") { Self::Text(Secret::new(value)) } else { Self::File(value.into()) }
     }
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for PemSource {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(path) => path.display().fmt(out),
@@ -47,17 +47,17 @@ impl fmt::Display for Source {
     }
 }
 
-impl Store {
+impl KeyStore {
     /// A file for which no password can be given.
     pub fn file(path: &Path) -> Self {
         let password_setting =
             "a conversion with `openssl pkcs12 -nokeys -out ca.pem`, because this setting takes none";
-        Self { source: Source::File(path.to_owned()), password: None, password_setting }
+        Self { source: PemSource::File(path.to_owned()), password: None, password_setting }
     }
 }
 
 impl KeyPairFiles {
     pub fn files(cert: &Path, key: &Path) -> Self {
-        Self { cert: Store::file(cert), key: Store::file(key) }
+        Self { cert: KeyStore::file(cert), key: KeyStore::file(key) }
     }
 }

@@ -26,7 +26,7 @@ fn a_listener_overrides_the_general_settings() {
         internal = { bind = '127.0.0.1:1', protocol = 'SSL', tls = { cert_file = 'c2', key_file = 'k2' } }
         sasl_port = { bind = '127.0.0.1:2', sasl.mechanisms = ['plain'] }";
     let config = load(&["ONCELOG_LISTENERS__SASL_PORT__PROTOCOL=SASL_PLAINTEXT"], text, &[]).unwrap().config;
-    let summary = |(_, listener): (_, &Listener)| {
+    let summary = |(_, listener): (_, &ListenerConfig)| {
         (listener.tls.clone().map(|tls| (tls.own.cert.source.to_string(), tls.client_auth)), listener.mechanisms.len())
     };
     let wanted = [(Some(("c".into(), ClientAuth::None)), 3), (Some(("c2".into(), ClientAuth::Required)), 0), (None, 1)];
@@ -154,10 +154,10 @@ fn kafkas_variables_count_where_a_listener_is_secure() {
     assert_eq!((config.acl.enabled, config.sasl.max_reauth_ms), (true, 5_000));
     assert_eq!(config.acl.super_users, ["User:admin", "User:CN=a,O=b"]);
     let listener = config.listener(&ListenerName::External).unwrap().clone();
-    let Tls { own, client_cas, client_auth, .. } = listener.tls.unwrap();
+    let TlsConfig { own, client_cas, client_auth, .. } = listener.tls.unwrap();
     assert_eq!(
         (own.key.source, client_cas.unwrap().source, client_auth),
-        (Source::File("both.pem".into()), Source::File("ca.pem".into()), ClientAuth::Required)
+        (PemSource::File("both.pem".into()), PemSource::File("ca.pem".into()), ClientAuth::Required)
     );
     assert_eq!(listener.mechanisms, [Mechanism::ScramSha512]);
 }

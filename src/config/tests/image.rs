@@ -30,7 +30,7 @@ fn with_volume(volume: &str, vars: &[&str], file: &str, data: &[&str]) -> Result
     let mounts = format!("412 398 254:0 /docker/volumes/some/_data {volume} rw - ext4 /dev/vda rw");
     let environment =
         Environment { vars, hostname: "box".to_owned(), dir: dir.path().to_owned(), mounts, memory: None };
-    Config::load(&Flags::default(), &environment)
+    Config::load(&ConfigFlags::default(), &environment)
 }
 
 /// The user's variables and file in a container, and the expected listeners.

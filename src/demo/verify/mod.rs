@@ -17,7 +17,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use oncelog_client::Bootstrap;
+use oncelog_client::BootstrapOptions;
 
 use super::workload::every;
 use super::{DemoError, REPORT_INTERVAL, expired};
@@ -33,7 +33,7 @@ const FINISH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Writes and checks until the duration has passed or a signal arrives, and then runs a final check.
 pub async fn run(
-    bootstrap: Bootstrap,
+    bootstrap: BootstrapOptions,
     length: Option<Duration>,
     state: Option<PathBuf>,
     out: &mut (dyn Write + Send),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use oncelog_client::codes::OFFSET_OUT_OF_RANGE;
-use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
+use oncelog_client::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::SortedMap;
 
 use super::checker::{Checker, Findings, PARTS, TxnTag};
@@ -37,14 +37,14 @@ pub(super) async fn check(shared: &SharedState) -> Result<Findings, ClientError>
     Ok(findings)
 }
 
-async fn offsets(cluster: &mut Cluster, at: OffsetSpec) -> Result<[i64; PARTS], ClientError> {
+async fn offsets(cluster: &mut ClusterClient, at: OffsetSpec) -> Result<[i64; PARTS], ClientError> {
     let found = cluster.offsets(&SharedState::parts(), Isolation::ReadUncommitted, at).await?;
     Ok(SharedState::parts().map(|part| found.get(&part).copied().unwrap_or(0)))
 }
 
 /// Reads a partition to its end, and returns the last known log start offset.
 async fn read(
-    cluster: &mut Cluster,
+    cluster: &mut ClusterClient,
     index: usize,
     part: &PartitionName,
     range: std::ops::Range<i64>,

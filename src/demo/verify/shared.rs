@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use oncelog_client::{Bootstrap, ClientError, Cluster, PartitionName};
+use oncelog_client::{BootstrapOptions, ClientError, ClusterClient, PartitionName};
 use oncelog_engine::SortedMap;
 
 use super::acks::Acks;
@@ -18,7 +18,7 @@ const SETTINGS: &[(&str, &str)] =
     &[("segment.bytes", "4194304"), ("retention.bytes", "67108864"), ("retention.ms", "-1")];
 
 pub(super) struct SharedState {
-    bootstrap: Bootstrap,
+    bootstrap: BootstrapOptions,
     topics_exist: AtomicBool,
     closing: AtomicBool,
     acks: Mutex<Acks>,
@@ -28,7 +28,7 @@ pub(super) struct SharedState {
 }
 
 impl SharedState {
-    pub(super) fn new(bootstrap: Bootstrap, acks: Acks) -> Self {
+    pub(super) fn new(bootstrap: BootstrapOptions, acks: Acks) -> Self {
         Self {
             bootstrap,
             topics_exist: AtomicBool::new(false),
@@ -45,8 +45,8 @@ impl SharedState {
     }
 
     /// Connects, checks the cluster id against the state file, and creates the topic if it may be missing.
-    pub(super) async fn connect(&self, client_id: &str) -> Result<Cluster, ClientError> {
-        let mut cluster = Cluster::connect(&self.bootstrap, client_id, REQUEST_TIMEOUT).await?;
+    pub(super) async fn connect(&self, client_id: &str) -> Result<ClusterClient, ClientError> {
+        let mut cluster = ClusterClient::connect(&self.bootstrap, client_id, REQUEST_TIMEOUT).await?;
         let id = cluster.id().await?;
         let known = self.acks.lock().cluster_id.get_or_insert_with(|| id.clone()).clone();
         if known != id {

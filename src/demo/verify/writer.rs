@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use oncelog_client::{ClientError, Producer};
+use oncelog_client::{ClientError, KafkaProducer};
 
 use super::checker::{PARTS, TxnTag};
 use super::shared::SharedState;
@@ -31,7 +31,7 @@ pub(super) async fn write(shared: Arc<SharedState>, writer: usize) {
 
 async fn produce(shared: &SharedState, writer: usize) -> Result<(), ClientError> {
     let id = shared.transactional_id(writer);
-    let mut producer = Producer::transactional(shared.connect(&id).await?, &id, TIMEOUT_MS).await?;
+    let mut producer = KafkaProducer::transactional(shared.connect(&id).await?, &id, TIMEOUT_MS).await?;
     let series = shared.begin(writer);
     let mut before = [-1; PARTS];
     let mut ticks = every(PERIOD);
@@ -57,7 +57,7 @@ async fn produce(shared: &SharedState, writer: usize) -> Result<(), ClientError>
 
 /// Writes the transaction's records and returns their offsets.
 async fn write_records(
-    producer: &mut Producer,
+    producer: &mut KafkaProducer,
     tag: &TxnTag,
     before: [i64; PARTS],
 ) -> Result<[i64; PARTS], ClientError> {
@@ -72,7 +72,7 @@ async fn write_records(
 }
 
 /// Retries the commit until its outcome is known, however long the broker is down.
-async fn commit(producer: &mut Producer) -> Result<(), ClientError> {
+async fn commit(producer: &mut KafkaProducer) -> Result<(), ClientError> {
     loop {
         match producer.end(true).await {
             // The coordinator is down, is loading or has moved, or the commit is still in progress.

@@ -7,7 +7,7 @@ use ring::digest::{SHA256, digest};
 
 use super::Acl;
 use crate::SortedSet;
-use crate::fields::Writer;
+use crate::fields::RowWriter;
 
 type Digest = [u8; 16];
 
@@ -41,13 +41,13 @@ impl DeclaredAccess {
 }
 
 fn of_user(name: &str) -> Digest {
-    let mut out = Writer::versioned(0);
+    let mut out = RowWriter::versioned(0);
     out.text(name);
     shortened(&out.finish())
 }
 
 fn of_acl(Acl { resource_type, pattern, name, principal, host, operation, permission }: &Acl) -> Digest {
-    let mut out = Writer::versioned(1);
+    let mut out = RowWriter::versioned(1);
     out.text(name).text(principal).text(host);
     for code in [resource_type.code(), pattern.code(), operation.code(), permission.code()] {
         out.u8(code.cast_unsigned());

@@ -1,6 +1,6 @@
 //! ACLs, authorization decisions and SCRAM credentials.
 //!
-//! An [`Access`] is a snapshot. The coordinator builds the next one, stores the difference and publishes it after the
+//! An [`AccessRules`] is a snapshot. The coordinator builds the next one, stores the difference and publishes it after the
 //! flush. Snapshots share their unchanged parts.
 
 mod acl;
@@ -19,10 +19,10 @@ pub use acl::{Acl, AclFilter, PatternFilter};
 pub use credential::{CredentialChange, MAX_ITERATIONS, MIN_ITERATIONS, SaltSecret, ScramCredential};
 pub use declared::DeclaredAccess;
 pub use kinds::{Operation, PatternType, Permission, ResourceType, ScramMechanism};
-pub use permissions::{Permissions, Policy};
+pub use permissions::{AclPolicy, Permissions};
 pub use principal::Principal;
 
-use crate::client_metrics::Subscriptions;
+use crate::client_metrics::MetricsSubscriptions;
 use crate::counts::without;
 use crate::quota::Quotas;
 use crate::shared_map::SharedMap;
@@ -46,7 +46,7 @@ type Resource<'a> = (ResourceType, PatternType, &'a str);
 
 /// A snapshot of all ACLs and credentials, and of the other rules that operators set for clients.
 #[derive(Debug, Clone, Default)]
-pub struct Access {
+pub struct AccessRules {
     /// Sorted by resource, then by principal.
     acls: SharedMap<Arc<Acl>, Host>,
     /// The same ACLs, sorted by principal first.
@@ -62,10 +62,10 @@ pub struct Access {
     /// The values in force of the settings that delete data, by key.
     pub(crate) lifetimes: Arc<SortedMap<String, String>>,
     pub quotas: Quotas,
-    pub subscriptions: Subscriptions,
+    pub subscriptions: MetricsSubscriptions,
 }
 
-impl Access {
+impl AccessRules {
     /// Returns `None` for data that no broker has stored them in yet.
     pub fn lifetimes(&self) -> Option<&SortedMap<String, String>> {
         Some(&*self.lifetimes).filter(|stored| !stored.is_empty())

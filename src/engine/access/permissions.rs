@@ -6,7 +6,9 @@
 use core::net::IpAddr;
 use std::sync::Arc;
 
-use super::{Access, Acl, CLUSTER, Operation, PatternType, Permission, Principal, Resource, ResourceType, WILDCARD};
+use super::{
+    AccessRules, Acl, CLUSTER, Operation, PatternType, Permission, Principal, Resource, ResourceType, WILDCARD,
+};
 use crate::{SortedSet, history};
 
 /// The principal of an ACL that applies to everyone.
@@ -14,7 +16,7 @@ const EVERYONE: &str = "User:*";
 
 /// The settings that take part in a decision.
 #[derive(Debug, Clone, Default)]
-pub struct Policy {
+pub struct AclPolicy {
     /// The principals that ACLs do not apply to.
     pub super_users: SortedSet<Principal>,
     /// Whether a resource is open to all if no ACL matches it, for any principal or operation.
@@ -27,7 +29,7 @@ pub struct Permissions(Option<Restricted>);
 
 #[derive(Debug, Clone)]
 struct Restricted {
-    access: Arc<Access>,
+    access: Arc<AccessRules>,
     principal: Principal,
     address: IpAddr,
     allow_if_no_acl: bool,
@@ -41,7 +43,7 @@ impl Permissions {
     }
 
     /// The permissions of a principal that connects from `address`.
-    pub fn new(access: Arc<Access>, policy: &Policy, principal: &Principal, address: IpAddr) -> Self {
+    pub fn new(access: Arc<AccessRules>, policy: &AclPolicy, principal: &Principal, address: IpAddr) -> Self {
         if principal.is_operator() || policy.super_users.contains(principal) {
             return Self::unrestricted();
         }
@@ -62,7 +64,7 @@ impl Permissions {
     }
 
     /// Returns all that the permissions of a principal depend on, unless they are unrestricted.
-    pub fn basis(&self) -> Option<(&Arc<Access>, IpAddr)> {
+    pub fn basis(&self) -> Option<(&Arc<AccessRules>, IpAddr)> {
         self.0.as_ref().map(|caller| (&caller.access, caller.address))
     }
 
@@ -134,7 +136,7 @@ impl Restricted {
     }
 }
 
-impl Access {
+impl AccessRules {
     /// The patterns that match a resource and have at least one ACL.
     fn patterns_matching<'a>(&'a self, resource: Resource<'a>) -> impl Iterator<Item = Resource<'a>> {
         let (resource_type, pattern, name) = resource;

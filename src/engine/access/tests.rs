@@ -8,12 +8,12 @@ use crate::dice::{Dice, seeds};
 
 const ADDRESS: &str = "10.0.0.7";
 
-fn access(rules: &str) -> Arc<Access> {
-    Arc::new(Access::of(rules.split_terminator("; ").map(acl), []))
+fn access(rules: &str) -> Arc<AccessRules> {
+    Arc::new(AccessRules::of(rules.split_terminator("; ").map(acl), []))
 }
 
-fn alice(access: Arc<Access>, allow_everyone_if_no_acl_found: bool, address: &str) -> Permissions {
-    let policy = Policy { allow_everyone_if_no_acl_found, ..Policy::default() };
+fn alice(access: Arc<AccessRules>, allow_everyone_if_no_acl_found: bool, address: &str) -> Permissions {
+    let policy = AclPolicy { allow_everyone_if_no_acl_found, ..AclPolicy::default() };
     Permissions::new(access, &policy, &Principal::user("alice"), address.parse().unwrap())
 }
 
@@ -103,7 +103,8 @@ fn hosts_are_compared_as_addresses_s_865() {
 
 #[test]
 fn only_super_users_and_the_operator_pass_a_deny_s_867() {
-    let policy = Policy { super_users: [Principal::user("admin"), Principal::user("*")].into(), ..Policy::default() };
+    let policy =
+        AclPolicy { super_users: [Principal::user("admin"), Principal::user("*")].into(), ..AclPolicy::default() };
     for (principal, expected) in [
         (Principal::user("admin"), true),
         (Principal::operator(), true),
@@ -175,7 +176,7 @@ fn filters_select_by_s_872() {
         "allow alice Read group foo",
     ]
     .map(acl);
-    let (access, any) = (Access::of(all.clone(), []), AclFilter::default);
+    let (access, any) = (AccessRules::of(all.clone(), []), AclFilter::default);
     let foo = |pattern| AclFilter { resource_type: Some(Topic), pattern, name: Some("foo".into()), ..any() };
     for (filter, expected) in [
         (any(), vec![0, 1, 2, 3, 4, 5]),
@@ -197,7 +198,7 @@ fn filters_select_by_s_872() {
 #[test]
 fn debug_output_holds_no_secret() {
     let mut access =
-        Access::of([], [("alice".into(), ScramMechanism::Sha256, credential(ScramMechanism::Sha256, 4_096))]);
+        AccessRules::of([], [("alice".into(), ScramMechanism::Sha256, credential(ScramMechanism::Sha256, 4_096))]);
     access.set_secret(Some(SaltSecret([204; 32])));
     let shown = format!("{access:?}");
     assert!(shown.contains("alice") && !shown.contains("20"), "{shown}");
@@ -220,7 +221,7 @@ fn the_index_agrees_with_a_scan_of_all_acls() {
     for seed in seeds(60) {
         let (mut dice, open) = (Dice::new(seed), seed % 2 == 1);
         let mut acls: Vec<Acl> = (0..dice.pick(&[15, 150, 900])).map(|_| random_acl(&mut dice)).collect();
-        let mut access = Access::of(acls.clone(), []);
+        let mut access = AccessRules::of(acls.clone(), []);
         for gone in acls.split_off(acls.len() * 2 / 3) {
             acls.retain(|acl| *acl != gone);
             access.remove_acl(&Arc::new(gone));

@@ -65,18 +65,18 @@ impl AssignedBatch {
 }
 
 /// A batch that is written in one or two pieces, the first of which holds its header.
-pub trait Pieces {
+pub trait BatchPieces {
     /// The second piece may be empty.
     fn pieces(&self) -> [&[u8]; 2];
 }
 
-impl<B: AsRef<[u8]>> Pieces for B {
+impl<B: AsRef<[u8]>> BatchPieces for B {
     fn pieces(&self) -> [&[u8]; 2] {
         [self.as_ref(), &[]]
     }
 }
 
-impl Pieces for AssignedBatch {
+impl BatchPieces for AssignedBatch {
     fn pieces(&self) -> [&[u8]; 2] {
         [&self.head, self.records.bytes()]
     }

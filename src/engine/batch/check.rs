@@ -4,8 +4,8 @@
 //! the producer's state afterwards (T-343).
 
 use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
-use super::records::{Field, Record, read_record};
-use super::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, field, put};
+use super::records::{FieldLength, RecordMeta, read_record};
+use super::{BatchHeader, HEADER_BYTES, LENGTH_PREFIX_BYTES, checksum, field, put};
 use crate::Refusal;
 
 /// The minimum value of the length field in any message format (T-323).
@@ -27,13 +27,13 @@ const MAX_QUOTED: usize = 3;
 
 /// The limits that the topic and the request place on a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Rules {
+pub struct BatchRules {
     /// `max.message.bytes` (T-331).
     pub max_message_bytes: u32,
     /// `segment.bytes` (T-342).
     pub segment_bytes: u32,
     /// Whether every record needs a key (T-338).
-    pub keys: Keys,
+    pub keys: KeyRule,
     pub timestamp_type: TimestampType,
     /// `message.timestamp.before.max.ms`, or `i64::MAX` for no limit (T-339).
     pub before_max_ms: i64,
@@ -45,7 +45,7 @@ pub struct Rules {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Keys {
+pub enum KeyRule {
     #[default]
     Optional,
     /// The topic is compacted, which needs keys.
@@ -64,7 +64,7 @@ pub enum TimestampType {
 
 /// Why a batch was rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rejection {
+pub struct BatchRejection {
     pub refusal: Refusal,
     /// The error message for the client (Produce v8+).
     pub message: Option<String>,
@@ -74,7 +74,7 @@ pub struct Rejection {
     pub show_log_start: bool,
 }
 
-impl Rejection {
+impl BatchRejection {
     /// A rejection that Kafka raises before the append, so the response has no log start offset.
     fn early(refusal: Refusal, message: &str) -> Self {
         Self { refusal, message: Some(message.to_owned()), bad_records: Vec::new(), show_log_start: false }
@@ -108,24 +108,28 @@ impl Rejection {
 ///
 /// Returns `None` if `budget` runs out before a verdict. In every case, the decompressed bytes are subtracted from
 /// `budget`.
-pub fn check(records: Option<&[u8]>, rules: &Rules, budget: &mut CodecBudget) -> Result<Option<Header>, Rejection> {
+pub fn check(
+    records: Option<&[u8]>,
+    rules: &BatchRules,
+    budget: &mut CodecBudget,
+) -> Result<Option<BatchHeader>, BatchRejection> {
     let records = records.unwrap_or_default();
     let (header, batch) = single_batch(records, rules)?;
     check_frame(&header, batch, rules)?;
     check_fields(&header)?;
     let Some(max_timestamp) = check_records(&header, batch, rules, budget)? else { return Ok(None) };
     if batch.len() > usize::try_from(rules.segment_bytes).unwrap_or(usize::MAX) {
-        return Err(Rejection::early(Refusal::RecordListTooLarge, "the batch is larger than a segment"));
+        return Err(BatchRejection::early(Refusal::RecordListTooLarge, "the batch is larger than a segment"));
     }
     Ok(Some(match rules.timestamp_type {
-        TimestampType::CreateTime => Header { max_timestamp, ..header },
+        TimestampType::CreateTime => BatchHeader { max_timestamp, ..header },
         TimestampType::LogAppendTime => header,
     }))
 }
 
 /// Writes the maximum timestamp that [`check`] computed, and a new checksum, if the client sent a different value. The
 /// time index and retention rely on that field.
-pub fn fix_max_timestamp(bytes: &mut [u8], header: &Header) {
+pub fn fix_max_timestamp(bytes: &mut [u8], header: &BatchHeader) {
     if field(bytes, 35).map(i64::from_be_bytes) == Some(header.max_timestamp) {
         return;
     }
@@ -162,8 +166,8 @@ fn front(bytes: &[u8]) -> Front<'_> {
 }
 
 /// Requires exactly one batch, of format version 2 (T-321 to T-325).
-fn single_batch<'a>(records: &'a [u8], rules: &Rules) -> Result<(Header, &'a [u8]), Rejection> {
-    let no = Rejection::early;
+fn single_batch<'a>(records: &'a [u8], rules: &BatchRules) -> Result<(BatchHeader, &'a [u8]), BatchRejection> {
+    let no = BatchRejection::early;
     let batch = match front(records) {
         Front::Incomplete => {
             return Err(no(Refusal::InvalidRecord, "the partition's records contain no complete batch"));
@@ -172,7 +176,7 @@ fn single_batch<'a>(records: &'a [u8], rules: &Rules) -> Result<(Header, &'a [u8
         Front::Whole(2, batch) => batch,
         Front::Whole(_, _) => return Err(no(Refusal::InvalidRecord, "only record batches of version 2 are accepted")),
     };
-    let Some(header) = Header::read(batch) else {
+    let Some(header) = BatchHeader::read(batch) else {
         return Err(no(Refusal::CorruptMessage, "the batch is shorter than its header"));
     };
     if header.codec() == ZSTD && rules.produce_version < 7 {
@@ -186,22 +190,22 @@ fn single_batch<'a>(records: &'a [u8], rules: &Rules) -> Result<(Header, &'a [u8
 }
 
 /// Checks the base offset, size and checksum (T-330 to T-332).
-fn check_frame(header: &Header, batch: &[u8], rules: &Rules) -> Result<(), Rejection> {
+fn check_frame(header: &BatchHeader, batch: &[u8], rules: &BatchRules) -> Result<(), BatchRejection> {
     if header.base_offset != 0 {
-        return Err(Rejection::invalid("the base offset of a batch must be 0"));
+        return Err(BatchRejection::invalid("the base offset of a batch must be 0"));
     }
     if batch.len() > usize::try_from(rules.max_message_bytes).unwrap_or(usize::MAX) {
-        return Err(Rejection::too_large());
+        return Err(BatchRejection::too_large());
     }
     if checksum(batch) != header.crc {
-        return Err(Rejection::early(Refusal::CorruptMessage, "the checksum of the batch is wrong"));
+        return Err(BatchRejection::early(Refusal::CorruptMessage, "the checksum of the batch is wrong"));
     }
     Ok(())
 }
 
 /// Checks the header fields (T-333 to T-335), including cases that Kafka misses (T-346). A base sequence without a
 /// producer id is accepted, because Sarama's non-idempotent producer sends 0 there and the broker ignores it.
-fn check_fields(header: &Header) -> Result<(), Rejection> {
+fn check_fields(header: &BatchHeader) -> Result<(), BatchRejection> {
     let wrong = [
         (header.last_offset_delta < 0, "the last offset delta is negative"),
         (header.count <= 0, "the batch holds no records"),
@@ -214,22 +218,22 @@ fn check_fields(header: &Header) -> Result<(), Rejection> {
         (header.has_delete_horizon(), "clients may not set a delete horizon"),
     ];
     if let Some((_, message)) = wrong.iter().find(|(found, _)| *found) {
-        return Err(Rejection::invalid(message));
+        return Err(BatchRejection::invalid(message));
     }
     if header.is_log_append_time() {
         let message = "clients may not mark a batch with LogAppendTime";
-        return Err(Rejection { refusal: Refusal::InvalidTimestamp, ..Rejection::invalid(message) });
+        return Err(BatchRejection { refusal: Refusal::InvalidTimestamp, ..BatchRejection::invalid(message) });
     }
     Ok(())
 }
 
 /// Parses every record (T-336 to T-340a). Returns the maximum timestamp, or `None` if `budget` runs out.
 fn check_records(
-    header: &Header,
+    header: &BatchHeader,
     batch: &[u8],
-    rules: &Rules,
+    rules: &BatchRules,
     budget: &mut CodecBudget,
-) -> Result<Option<i64>, Rejection> {
+) -> Result<Option<i64>, BatchRejection> {
     let payload = batch.get(HEADER_BYTES..).unwrap_or_default();
     let findings = match header.codec() {
         0 => walk(&mut Plain::new(payload), header, rules),
@@ -243,10 +247,10 @@ fn check_records(
         Ok(findings) => findings.verdict().map(Some),
         Err(RecordsError::OverBudget) => Ok(None),
         Err(RecordsError::UnknownCodec) => {
-            Err(Rejection::early(Refusal::InvalidRecord, "the compression codec is unknown"))
+            Err(BatchRejection::early(Refusal::InvalidRecord, "the compression codec is unknown"))
         }
-        Err(RecordsError::Compression) => Err(Rejection::invalid("the records cannot be decompressed")),
-        Err(RecordsError::Record) => Err(Rejection::invalid("a record cannot be parsed")),
+        Err(RecordsError::Compression) => Err(BatchRejection::invalid("the records cannot be decompressed")),
+        Err(RecordsError::Record) => Err(BatchRejection::invalid("a record cannot be parsed")),
     }
 }
 
@@ -270,7 +274,7 @@ impl Findings {
         }
     }
 
-    fn verdict(self) -> Result<i64, Rejection> {
+    fn verdict(self) -> Result<i64, BatchRejection> {
         let Some(refusal) = self.worst else {
             return Ok(self.max_timestamp);
         };
@@ -281,12 +285,12 @@ impl Findings {
             .map(|(index, message)| format!("record {index}: {}", message.as_deref().unwrap_or_default()))
             .collect();
         let message = Some(quoted.join("; "));
-        Err(Rejection { refusal, message, bad_records: self.bad, show_log_start: true })
+        Err(BatchRejection { refusal, message, bad_records: self.bad, show_log_start: true })
     }
 }
 
 #[inline(always)]
-fn walk<S: ByteSource>(source: &mut S, header: &Header, rules: &Rules) -> Result<Findings, RecordsError> {
+fn walk<S: ByteSource>(source: &mut S, header: &BatchHeader, rules: &BatchRules) -> Result<Findings, RecordsError> {
     let mut findings = Findings { max_timestamp: NO_TIMESTAMP, worst: None, bad: Vec::new() };
     for index in 0..header.count {
         let record = read_record(source, header)?;
@@ -305,8 +309,8 @@ fn walk<S: ByteSource>(source: &mut S, header: &Header, rules: &Rules) -> Result
 
 /// Checks the key (T-338) and the timestamp (T-339).
 #[inline(always)]
-fn check_record(record: &Record, index: i32, rules: &Rules, findings: &mut Findings) {
-    if rules.keys == Keys::Needed && record.key == Field::Null {
+fn check_record(record: &RecordMeta, index: i32, rules: &BatchRules, findings: &mut Findings) {
+    if rules.keys == KeyRule::Needed && record.key == FieldLength::Null {
         findings.add(index, Refusal::InvalidRecord, || "a compacted topic needs a key".to_owned());
         return;
     }

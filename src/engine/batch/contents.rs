@@ -4,12 +4,12 @@ use std::borrow::Cow;
 
 use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::records::{varint, varlong};
-use super::{HEADER_BYTES, Header};
+use super::{BatchHeader, HEADER_BYTES};
 use crate::Offset;
 
 /// The records of one batch, uncompressed.
-pub struct Contents<'a> {
-    header: Header,
+pub struct BatchContents<'a> {
+    header: BatchHeader,
     bytes: Cow<'a, [u8]>,
 }
 
@@ -27,10 +27,10 @@ pub struct StoredRecord<'a> {
     headers: &'a [u8],
 }
 
-impl<'a> Contents<'a> {
+impl<'a> BatchContents<'a> {
     /// Decompresses one complete batch if necessary. Fails with `OverBudget` beyond `max_bytes` of output.
     pub fn of(batch: &'a [u8], max_bytes: usize) -> Result<Self, RecordsError> {
-        let header = Header::read(batch).ok_or(RecordsError::Record)?;
+        let header = BatchHeader::read(batch).ok_or(RecordsError::Record)?;
         let payload = header.size().and_then(|size| batch.get(HEADER_BYTES..size)).ok_or(RecordsError::Record)?;
         if header.codec() == 0 {
             return Ok(Self { header, bytes: Cow::Borrowed(payload) });
@@ -57,7 +57,7 @@ impl<'a> Contents<'a> {
 }
 
 impl<'a> StoredRecord<'a> {
-    fn read(source: &mut Plain<'a>, header: &Header) -> Result<Self, RecordsError> {
+    fn read(source: &mut Plain<'a>, header: &BatchHeader) -> Result<Self, RecordsError> {
         let whole = field(source)?.ok_or(RecordsError::Record)?;
         let mut record = Plain::new(whole);
         record.byte()?;

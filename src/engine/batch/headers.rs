@@ -2,11 +2,11 @@
 
 use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::records::{varint, varlong};
-use super::{HEADER_BYTES, Header};
+use super::{BatchHeader, HEADER_BYTES};
 
 /// The limits of a search. Records beyond them are silently skipped.
 #[derive(Debug, Clone, Copy)]
-pub struct Search {
+pub struct HeaderSearch {
     /// The maximum number of bytes to scan in an uncompressed batch.
     pub plain_bytes: usize,
     /// The maximum number of bytes to decompress.
@@ -18,9 +18,9 @@ pub struct Search {
 }
 
 /// Returns the distinct values of the record header `key` in one complete, validated batch.
-pub fn header_values(batch: &[u8], key: &[u8], search: &Search) -> Vec<Vec<u8>> {
+pub fn header_values(batch: &[u8], key: &[u8], search: &HeaderSearch) -> Vec<Vec<u8>> {
     let mut found = Vec::new();
-    let Some(header) = Header::read(batch) else { return found };
+    let Some(header) = BatchHeader::read(batch) else { return found };
     let payload = batch.get(HEADER_BYTES..header.size().unwrap_or(HEADER_BYTES)).unwrap_or_default();
     // An error only ends the search. The values found before it are still returned.
     match header.codec() {
@@ -40,7 +40,7 @@ fn scan<S: ByteSource>(
     source: &mut S,
     count: i32,
     key: &[u8],
-    search: &Search,
+    search: &HeaderSearch,
     limit: usize,
     found: &mut Vec<Vec<u8>>,
 ) -> Result<(), RecordsError> {

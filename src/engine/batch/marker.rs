@@ -2,7 +2,7 @@
 
 use super::decompress::{ByteSource, Plain};
 use super::records::{varint, varlong};
-use super::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, put};
+use super::{BatchHeader, HEADER_BYTES, LENGTH_PREFIX_BYTES, checksum, put};
 use crate::{Offset, Outcome, Producer};
 
 /// The size of an encoded marker (T-401).
@@ -18,7 +18,7 @@ const RECORD_FRONT: [u8; 7] = [0x20, 0, 0, 0, 0x08, 0, 0];
 const VALUE_FRONT: [u8; 3] = [0x0C, 0, 0];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Marker {
+pub struct TxnMarker {
     /// The transaction's producer id, with the epoch that the marker carries (T-404).
     pub producer: Producer,
     pub outcome: Outcome,
@@ -36,7 +36,7 @@ pub struct ReadMarker {
 
 /// Encodes a complete control batch, including its checksum (T-401).
 pub fn write(
-    marker: &Marker,
+    marker: &TxnMarker,
     base_offset: Offset,
     leader_epoch: i32,
     wall_ms: i64,
@@ -72,18 +72,18 @@ pub fn write(
 /// Returns the marker that a topic sends in the place of hidden batches up to `offset`, when it has nothing else to send
 /// (T-519). It ends no transaction and is never stored. A batch without records would not do, because kafkajs stays before it.
 pub fn placeholder(offset: Offset, leader_epoch: i32) -> [u8; MARKER_BYTES] {
-    let marker = Marker { producer: Producer { id: -1, epoch: -1 }, outcome: Outcome::Abort, coordinator_epoch: -1 };
+    let marker = TxnMarker { producer: Producer { id: -1, epoch: -1 }, outcome: Outcome::Abort, coordinator_epoch: -1 };
     write(&marker, offset, leader_epoch, -1, false)
 }
 
-pub fn is_placeholder(header: &Header, batch: &[u8]) -> bool {
+pub fn is_placeholder(header: &BatchHeader, batch: &[u8]) -> bool {
     header.is_control() && batch == placeholder(header.base_offset, header.leader_epoch)
 }
 
 /// Decodes a control batch. Returns `None` for any other batch, for one that compaction emptied, and for an invalid key
 /// or value. A newer version is read as the newest known one (T-403).
 pub fn read(batch: &[u8]) -> Option<ReadMarker> {
-    let header = Header::read(batch)?;
+    let header = BatchHeader::read(batch)?;
     if !header.is_control() || header.codec() != 0 || header.count < 1 {
         return None;
     }

@@ -25,7 +25,7 @@ pub mod repeat;
 pub mod samples;
 pub mod thin;
 
-pub use assigned::{AssignedBatch, Pieces};
+pub use assigned::{AssignedBatch, BatchPieces};
 pub use decompress::{CodecBudget, RecordsError, decompress_whole};
 
 use std::ops::Range;
@@ -48,7 +48,7 @@ const DELETE_HORIZON: i16 = 1 << 6;
 
 /// The fields of a v2 batch header. Reading them does not validate them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Header {
+pub struct BatchHeader {
     pub base_offset: Offset,
     /// Bytes after the length field.
     pub batch_length: i32,
@@ -75,7 +75,7 @@ pub struct Header {
     pub count: i32,
 }
 
-impl Header {
+impl BatchHeader {
     /// Reads the header at the front of `bytes`; `None` if there are fewer than 61 bytes.
     pub fn read(bytes: &[u8]) -> Option<Self> {
         Some(Self {
@@ -155,10 +155,10 @@ impl Header {
 }
 
 /// Walks whole batches, each with its position.
-pub fn walk(bytes: &[u8]) -> impl Iterator<Item = (Header, Range<usize>)> {
+pub fn walk(bytes: &[u8]) -> impl Iterator<Item = (BatchHeader, Range<usize>)> {
     let mut at = 0_usize;
     std::iter::from_fn(move || {
-        let header = Header::read(bytes.get(at..)?)?;
+        let header = BatchHeader::read(bytes.get(at..)?)?;
         let end = at.checked_add(header.size()?).filter(|end| *end <= bytes.len())?;
         Some((header, std::mem::replace(&mut at, end)..end))
     })

@@ -8,7 +8,7 @@ use flate2::write::GzEncoder;
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
 use super::decompress::{CodecBudget, Decompressed, RecordsError, XERIAL_MAGIC};
-use super::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, field, put};
+use super::{BatchHeader, HEADER_BYTES, LENGTH_PREFIX_BYTES, checksum, field, put};
 
 pub(super) const CODEC: i16 = 0x7;
 
@@ -63,7 +63,7 @@ impl CompressionType {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Recompressed {
+pub enum RecompressedBatch {
     Batch(Vec<u8>),
     /// The result would exceed the size limit.
     TooLarge,
@@ -76,9 +76,11 @@ pub fn recompress(
     compression: CompressionType,
     max_bytes: usize,
     budget: CodecBudget,
-) -> Result<Recompressed, RecordsError> {
-    let header = Header::read(batch).ok_or(RecordsError::Record)?;
-    let Some(codec) = compression.instead_of(header.codec()) else { return Ok(Recompressed::Batch(batch.to_vec())) };
+) -> Result<RecompressedBatch, RecordsError> {
+    let header = BatchHeader::read(batch).ok_or(RecordsError::Record)?;
+    let Some(codec) = compression.instead_of(header.codec()) else {
+        return Ok(RecompressedBatch::Batch(batch.to_vec()));
+    };
     let (front, payload) = batch.split_at_checked(HEADER_BYTES).ok_or(RecordsError::Record)?;
     let mut records = match header.codec() {
         0 => Records::Plain(payload),
@@ -89,17 +91,17 @@ pub fn recompress(
         Ok(sink) => sink.bytes,
         Err(Stopped::Broken(broken)) => return Err(broken),
         // A write to memory fails only at the size limit.
-        Err(Stopped::Full) => return Ok(Recompressed::TooLarge),
+        Err(Stopped::Full) => return Ok(RecompressedBatch::TooLarge),
     };
     let Ok(length) = i32::try_from(bytes.len().saturating_sub(LENGTH_PREFIX_BYTES)) else {
-        return Ok(Recompressed::TooLarge);
+        return Ok(RecompressedBatch::TooLarge);
     };
     put(&mut bytes, 8, &length.to_be_bytes());
     let attributes = field(&bytes, 21).map_or(0, i16::from_be_bytes);
     put(&mut bytes, 21, &(attributes & !CODEC | codec).to_be_bytes());
     let crc = checksum(&bytes);
     put(&mut bytes, 17, &crc.to_be_bytes());
-    Ok(Recompressed::Batch(bytes))
+    Ok(RecompressedBatch::Batch(bytes))
 }
 
 pub(super) enum Stopped {

@@ -1,30 +1,30 @@
 //! Iterates over the records of a batch without copying keys or values.
 
 use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
-use super::{HEADER_BYTES, Header};
+use super::{BatchHeader, HEADER_BYTES};
 
 /// The metadata of one record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Record {
+pub struct RecordMeta {
     /// The offset relative to the batch's base offset.
     pub offset_delta: i32,
     /// Milliseconds since 1970, or -1 for none. With LogAppendTime it is the batch's timestamp (T-345).
     pub timestamp: i64,
-    pub key: Field,
+    pub key: FieldLength,
     /// A null value is a tombstone.
-    pub value: Field,
+    pub value: FieldLength,
 }
 
 /// The length of a key or value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Field {
+pub enum FieldLength {
     Null,
     Bytes(usize),
 }
 
 /// The iterator of [`records`]. It ends after the first error.
-pub struct Records<'a> {
-    header: Header,
+pub struct RecordIter<'a> {
+    header: BatchHeader,
     left: i32,
     bytes: Bytes<'a>,
 }
@@ -37,20 +37,20 @@ enum Bytes<'a> {
 }
 
 /// Iterates over the first batch in `batch`, compressed or not. A truncated header yields no records.
-pub fn records(batch: &[u8], budget: CodecBudget) -> Records<'_> {
-    let Some(header) = Header::read(batch) else {
-        return Records { header: NO_HEADER, left: 0, bytes: Bytes::Broken(RecordsError::Record) };
+pub fn records(batch: &[u8], budget: CodecBudget) -> RecordIter<'_> {
+    let Some(header) = BatchHeader::read(batch) else {
+        return RecordIter { header: NO_HEADER, left: 0, bytes: Bytes::Broken(RecordsError::Record) };
     };
     let payload = batch.get(HEADER_BYTES..header.size().unwrap_or(HEADER_BYTES)).unwrap_or_default();
     let bytes = match header.codec() {
         0 => Bytes::Plain(Plain::new(payload)),
         codec => Decompressed::new(codec, payload, budget).map_or_else(Bytes::Broken, Bytes::Compressed),
     };
-    Records { left: header.count, header, bytes }
+    RecordIter { left: header.count, header, bytes }
 }
 
-impl Iterator for Records<'_> {
-    type Item = Result<Record, RecordsError>;
+impl Iterator for RecordIter<'_> {
+    type Item = Result<RecordMeta, RecordsError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.left <= 0 {
@@ -69,7 +69,7 @@ impl Iterator for Records<'_> {
     }
 }
 
-const NO_HEADER: Header = Header {
+const NO_HEADER: BatchHeader = BatchHeader {
     base_offset: -1,
     batch_length: 0,
     leader_epoch: -1,
@@ -87,7 +87,7 @@ const NO_HEADER: Header = Header {
 
 /// Reads one record and checks it against its declared sizes (T-336).
 #[inline(always)]
-pub(super) fn read_record<S: ByteSource>(source: &mut S, header: &Header) -> Result<Record, RecordsError> {
+pub(super) fn read_record<S: ByteSource>(source: &mut S, header: &BatchHeader) -> Result<RecordMeta, RecordsError> {
     let size = usize::try_from(varint(source)?).map_err(|_| RecordsError::Record)?;
     let start = source.taken();
     source.byte()?;
@@ -100,7 +100,7 @@ pub(super) fn read_record<S: ByteSource>(source: &mut S, header: &Header) -> Res
         return Err(RecordsError::Record);
     }
     for _ in 0..headers {
-        if skip_field(source, size)? == Field::Null {
+        if skip_field(source, size)? == FieldLength::Null {
             return Err(RecordsError::Record);
         }
         skip_field(source, size)?;
@@ -108,21 +108,21 @@ pub(super) fn read_record<S: ByteSource>(source: &mut S, header: &Header) -> Res
     if source.taken().saturating_sub(start) != size {
         return Err(RecordsError::Record);
     }
-    Ok(Record { offset_delta, timestamp: header.record_timestamp(delta), key, value })
+    Ok(RecordMeta { offset_delta, timestamp: header.record_timestamp(delta), key, value })
 }
 
 /// Skips a length-prefixed field.
 #[inline(always)]
-fn skip_field<S: ByteSource>(source: &mut S, limit: usize) -> Result<Field, RecordsError> {
+fn skip_field<S: ByteSource>(source: &mut S, limit: usize) -> Result<FieldLength, RecordsError> {
     match varint(source)? {
-        -1 => Ok(Field::Null),
+        -1 => Ok(FieldLength::Null),
         length => {
             let length = usize::try_from(length).map_err(|_| RecordsError::Record)?;
             if length > limit {
                 return Err(RecordsError::Record);
             }
             source.skip(length)?;
-            Ok(Field::Bytes(length))
+            Ok(FieldLength::Bytes(length))
         }
     }
 }

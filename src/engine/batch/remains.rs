@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
-use super::marker::{self, MARKER_BYTES, Marker};
+use super::marker::{self, MARKER_BYTES, TxnMarker};
 use super::thin::header_only;
-use super::{HEADER_BYTES, Header, checksum, field, put};
+use super::{BatchHeader, HEADER_BYTES, checksum, field, put};
 use crate::{Offset, Outcome, Producer};
 
 /// The bytes at the front of a batch that the checksum does not cover: base offset, length, leader epoch and version.
@@ -14,7 +14,7 @@ const SUMMED_FROM: usize = FRONT_BYTES + 4;
 const POLYNOMIAL: u32 = 0x82F6_3B78;
 
 /// Encodes the fields that the checksum does not cover.
-pub fn front(header: &Header) -> [u8; FRONT_BYTES] {
+pub fn front(header: &BatchHeader) -> [u8; FRONT_BYTES] {
     let mut bytes = [0; FRONT_BYTES];
     super::patch(&mut bytes, header.base_offset, header.leader_epoch);
     put(&mut bytes, 8, &header.batch_length.to_be_bytes());
@@ -50,18 +50,18 @@ pub fn unflip(batch: &[u8]) -> Option<Vec<u8>> {
 
 /// Returns the marker of one of `producers` that has the checksum which the damaged bytes still hold.
 pub fn marker_by_checksum(damaged: &[u8], producers: &[Producer], leader_epoch: i32) -> Option<[u8; MARKER_BYTES]> {
-    let header = Header::read(damaged).filter(|_| damaged.len() == MARKER_BYTES)?;
+    let header = BatchHeader::read(damaged).filter(|_| damaged.len() == MARKER_BYTES)?;
     let stored_epoch = i32::from_be_bytes(field(damaged, 73)?);
     let bumped = producers.iter().map(|producer| Producer { epoch: producer.epoch.saturating_add(1), ..*producer });
     let producers = producers.iter().copied().chain(bumped).chain(header.producer());
     let markers = producers.flat_map(|producer| {
         let ending = move |outcome| {
-            [stored_epoch, leader_epoch].map(|coordinator_epoch| Marker { producer, outcome, coordinator_epoch })
+            [stored_epoch, leader_epoch].map(|coordinator_epoch| TxnMarker { producer, outcome, coordinator_epoch })
         };
         [Outcome::Abort, Outcome::Commit].into_iter().flat_map(ending)
     });
     let stamps = [header.base_timestamp, header.max_timestamp].map(|wall_ms| [(wall_ms, false), (wall_ms, true)]);
-    let written = |marker: Marker| {
+    let written = |marker: TxnMarker| {
         let stamps = stamps.into_iter().flatten();
         stamps.map(move |(wall_ms, log_append_time)| marker::write(&marker, 0, leader_epoch, wall_ms, log_append_time))
     };
@@ -79,7 +79,7 @@ pub fn gap(offsets: &Range<Offset>, leader_epoch: i32, max_timestamp: i64) -> Ve
     put(&mut bytes, 35, &max_timestamp.to_be_bytes());
     // The producer id, its epoch and the sequence are all -1.
     put(&mut bytes, 43, &[0xff; 14]);
-    Header::read(&bytes).map(|header| header_only(&bytes, &header)).unwrap_or_default()
+    BatchHeader::read(&bytes).map(|header| header_only(&bytes, &header)).unwrap_or_default()
 }
 
 /// Returns as many batches of [`gap`] as it takes for `offsets`. Only the first has the timestamp, so the others are
@@ -95,12 +95,13 @@ pub fn gaps(offsets: Range<Offset>, leader_epoch: i32, max_timestamp: i64) -> im
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::batch::samples::{Entry, assemble, encode, header};
-    use crate::log::scan::{Expected, check_batch};
+    use crate::batch::samples::{SampleRecord, assemble, encode, header};
+    use crate::log::scan::{ExpectedBatch, check_batch};
 
     #[test]
     fn every_flipped_bit_under_the_checksum_is_found_and_no_pair_passes_for_one() {
-        let sound = assemble(&header(1), &encode(&[Entry { value: Some(vec![7; 40]), ..Entry::default() }]));
+        let sound =
+            assemble(&header(1), &encode(&[SampleRecord { value: Some(vec![7; 40]), ..SampleRecord::default() }]));
         for bit in FRONT_BYTES * 8..sound.len() * 8 {
             let mut damaged = sound.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
@@ -116,7 +117,7 @@ mod tests {
         for (outcome, epoch, wiped) in
             [(Outcome::Commit, 3, 43..78), (Outcome::Abort, 4, 35..78), (Outcome::Abort, 3, 21..35)]
         {
-            let marker = Marker { producer: Producer { epoch, ..producer }, outcome, coordinator_epoch: 5 };
+            let marker = TxnMarker { producer: Producer { epoch, ..producer }, outcome, coordinator_epoch: 5 };
             let sound = marker::write(&marker, 0, 5, 1234, false);
             let mut damaged = sound;
             damaged[wiped].fill(0x55);
@@ -128,7 +129,8 @@ mod tests {
 
     #[test]
     fn a_gap_is_a_valid_batch_without_records() {
-        let (header, size) = check_batch(&gap(&(7..19), 3, 99), Expected { next_offset: 7, leader_epoch: 3 }).unwrap();
+        let (header, size) =
+            check_batch(&gap(&(7..19), 3, 99), ExpectedBatch { next_offset: 7, leader_epoch: 3 }).unwrap();
         assert_eq!((size, header.next_offset(), header.count, header.producer()), (HEADER_BYTES, 19, 0, None));
         assert_eq!((header.attributes, header.max_timestamp, header.base_sequence), (0, 99, -1));
     }

@@ -6,12 +6,12 @@
 
 use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
 use super::records::{varint, varlong};
-use super::{HEADER_BYTES, Header};
+use super::{BatchHeader, HEADER_BYTES};
 use crate::known_bugs::{Bug, is_in};
 
 /// Two batches with the same producer and sequences.
 #[derive(Debug, Clone, Copy)]
-pub struct Repeat<'a> {
+pub struct RepeatedBatch<'a> {
     /// What the log has at the offsets of the first one.
     pub stored: &'a [u8],
     pub sent: &'a [u8],
@@ -30,9 +30,9 @@ impl From<RecordsError> for Stop {
 }
 
 /// A batch's header, and its records as they are compressed.
-type Parts<'a> = (Header, &'a [u8]);
+type Parts<'a> = (BatchHeader, &'a [u8]);
 
-impl<'a> Repeat<'a> {
+impl<'a> RepeatedBatch<'a> {
     /// Whether the records must be decoded to tell. If not, the batch is a duplicate.
     pub fn needs_decoding(self) -> bool {
         self.unequal_parts().is_some()
@@ -55,7 +55,7 @@ impl<'a> Repeat<'a> {
     /// Nothing can be compared then, and a retry must not fail.
     fn unequal_parts(self) -> Option<(Parts<'a>, Parts<'a>)> {
         let (stored, sent) = parts(self.stored).zip(parts(self.sent))?;
-        let identity = |header: &Header| (header.producer(), header.base_sequence, header.count);
+        let identity = |header: &BatchHeader| (header.producer(), header.base_sequence, header.count);
         let is_whole = identity(&stored.0) == identity(&sent.0);
         let is_equal = stored.0.codec() == sent.0.codec() && stored.1 == sent.1;
         (is_whole && !is_equal && !is_in(Bug::OtherRecordsTakenForDuplicate)).then_some((stored, sent))
@@ -63,7 +63,7 @@ impl<'a> Repeat<'a> {
 }
 
 fn parts(batch: &[u8]) -> Option<Parts<'_>> {
-    let header = Header::read(batch)?;
+    let header = BatchHeader::read(batch)?;
     Some((header, batch.get(HEADER_BYTES..header.size()?)?))
 }
 
@@ -120,24 +120,25 @@ fn compare_field(stored: &mut impl ByteSource, sent: &mut impl ByteSource) -> Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::batch::samples::{Entry, assemble, compress, encode, header};
+    use crate::batch::samples::{SampleRecord, assemble, compress, encode, header};
 
     /// The value spans several windows of a decoder.
-    fn records() -> Vec<Entry> {
+    fn records() -> Vec<SampleRecord> {
         let headers = vec![("a", Some("1")), ("b", None)];
-        let large = Entry { key: Some(b"k".to_vec()), value: Some(vec![7; 40_000]), headers, ..Entry::default() };
-        vec![large, Entry { value: Some(Vec::new()), ..Entry::default() }]
+        let large =
+            SampleRecord { key: Some(b"k".to_vec()), value: Some(vec![7; 40_000]), headers, ..SampleRecord::default() };
+        vec![large, SampleRecord { value: Some(Vec::new()), ..SampleRecord::default() }]
     }
 
-    fn batch(records: &[Entry], codec: i16) -> Vec<u8> {
+    fn batch(records: &[SampleRecord], codec: i16) -> Vec<u8> {
         let plain = header(i32::try_from(records.len()).unwrap());
-        let header = Header { attributes: codec, producer_id: 7, producer_epoch: 0, base_sequence: 3, ..plain };
+        let header = BatchHeader { attributes: codec, producer_id: 7, producer_epoch: 0, base_sequence: 3, ..plain };
         assemble(&header, &compress(codec, &encode(records)))
     }
 
     #[test]
     fn a_retry_has_the_same_keys_values_and_headers() {
-        type Change = fn(&mut Vec<Entry>);
+        type Change = fn(&mut Vec<SampleRecord>);
         let rows: [(&str, Change, bool); 10] = [
             ("nothing", |_| {}, true),
             ("a timestamp", |records| records[1].delta_ms = 1_000, true),
@@ -154,7 +155,8 @@ mod tests {
             let mut changed = records();
             change(&mut changed);
             for (stored_codec, sent_codec) in [(0, 0), (0, 1), (2, 0), (3, 4), (4, 4)] {
-                let repeat = Repeat { stored: &batch(&records(), stored_codec), sent: &batch(&changed, sent_codec) };
+                let repeat =
+                    RepeatedBatch { stored: &batch(&records(), stored_codec), sent: &batch(&changed, sent_codec) };
                 let found = repeat.has_same_records(CodecBudget::MAX);
                 assert_eq!(found, Ok(is_same), "T-352: {what}, codecs {stored_codec} and {sent_codec}");
             }
@@ -163,10 +165,14 @@ mod tests {
 
     #[test]
     fn a_batch_whose_original_is_not_whole_is_a_duplicate() {
-        let sent = batch(&[Entry::default(), Entry::default()], 0);
-        let filler = assemble(&Header { count: 0, ..header(2) }, &[]);
+        let sent = batch(&[SampleRecord::default(), SampleRecord::default()], 0);
+        let filler = assemble(&BatchHeader { count: 0, ..header(2) }, &[]);
         for (what, stored) in [("deleted", Vec::new()), ("thinned", batch(&records()[..1], 0)), ("repaired", filler)] {
-            assert_eq!(Repeat { stored: &stored, sent: &sent }.has_same_records(CodecBudget::MAX), Ok(true), "{what}");
+            assert_eq!(
+                RepeatedBatch { stored: &stored, sent: &sent }.has_same_records(CodecBudget::MAX),
+                Ok(true),
+                "{what}"
+            );
         }
     }
 }

@@ -4,11 +4,11 @@
 
 use std::io::Write;
 
-use super::{HEADER_BYTES, Header, checksum, put};
+use super::{BatchHeader, HEADER_BYTES, checksum, put};
 
 /// A record to put into a batch.
 #[derive(Debug, Clone, Default)]
-pub struct Entry {
+pub struct SampleRecord {
     /// The timestamp relative to the batch's base timestamp.
     pub delta_ms: i64,
     pub key: Option<Vec<u8>>,
@@ -17,8 +17,8 @@ pub struct Entry {
 }
 
 /// Returns a valid header for `count` records without a producer id.
-pub fn header(count: i32) -> Header {
-    Header {
+pub fn header(count: i32) -> BatchHeader {
+    BatchHeader {
         base_offset: 0,
         batch_length: 0,
         leader_epoch: -1,
@@ -36,7 +36,7 @@ pub fn header(count: i32) -> Header {
 }
 
 /// Builds a batch with the correct length and checksum.
-pub fn assemble(header: &Header, payload: &[u8]) -> Vec<u8> {
+pub fn assemble(header: &BatchHeader, payload: &[u8]) -> Vec<u8> {
     let mut bytes = vec![0; HEADER_BYTES];
     bytes.extend_from_slice(payload);
     let length = i32::try_from(bytes.len() - 12).unwrap();
@@ -58,7 +58,7 @@ pub fn assemble(header: &Header, payload: &[u8]) -> Vec<u8> {
 }
 
 /// Encodes records without compression.
-pub fn encode(records: &[Entry]) -> Vec<u8> {
+pub fn encode(records: &[SampleRecord]) -> Vec<u8> {
     let mut payload = Vec::new();
     for (index, record) in records.iter().enumerate() {
         let mut body = vec![0];

@@ -8,9 +8,9 @@ use std::io::{BufWriter, Write};
 use ring::digest::{Context, SHA256};
 
 use super::decompress::{ByteSource, CodecBudget, Decompressed, Plain, RecordsError};
-use super::recompress::{Bounded, CODEC, CompressionType, Recompressed, Stopped, encode};
+use super::recompress::{Bounded, CODEC, CompressionType, RecompressedBatch, Stopped, encode};
 use super::records::{varint, varlong};
-use super::{DELETE_HORIZON, HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, checksum, put};
+use super::{BatchHeader, DELETE_HORIZON, HEADER_BYTES, LENGTH_PREFIX_BYTES, checksum, put};
 use crate::Offset;
 
 const DIGEST_BYTES: usize = 32;
@@ -67,7 +67,7 @@ pub struct KeyedRecord {
 }
 
 /// Passes each record of one complete batch to `take`.
-pub fn each_record(batch: &[u8], header: &Header, take: impl FnMut(&KeyedRecord)) -> Result<(), RecordsError> {
+pub fn each_record(batch: &[u8], header: &BatchHeader, take: impl FnMut(&KeyedRecord)) -> Result<(), RecordsError> {
     let payload = batch.get(HEADER_BYTES..).ok_or(RecordsError::Record)?;
     match header.codec() {
         0 => read_all(&mut Plain::new(payload), header, take),
@@ -77,7 +77,7 @@ pub fn each_record(batch: &[u8], header: &Header, take: impl FnMut(&KeyedRecord)
 
 fn read_all(
     source: &mut impl ByteSource,
-    header: &Header,
+    header: &BatchHeader,
     mut take: impl FnMut(&KeyedRecord),
 ) -> Result<(), RecordsError> {
     for _ in 0..header.count {
@@ -116,7 +116,7 @@ impl RecordFront {
 
 /// The records of a batch that stay.
 #[derive(Debug, Default)]
-pub struct Survivors {
+pub struct KeptRecords {
     /// One bit for each record of the batch.
     bits: Vec<u8>,
     records: usize,
@@ -124,7 +124,7 @@ pub struct Survivors {
     max_timestamp: Option<i64>,
 }
 
-impl Survivors {
+impl KeptRecords {
     /// Records the fate of the batch's next record.
     pub fn push(&mut self, record: &KeyedRecord, stays: bool) {
         if self.records.is_multiple_of(8) {
@@ -151,11 +151,11 @@ impl Survivors {
 /// replaces the base timestamp, and every record keeps its timestamp (T-552).
 pub fn thin(
     batch: &[u8],
-    header: &Header,
-    survivors: &Survivors,
+    header: &BatchHeader,
+    survivors: &KeptRecords,
     horizon_ms: Option<i64>,
     max_bytes: usize,
-) -> Result<Recompressed, RecordsError> {
+) -> Result<RecompressedBatch, RecordsError> {
     let (front, payload) = batch.split_at_checked(HEADER_BYTES).ok_or(RecordsError::Record)?;
     let base_timestamp = horizon_ms.unwrap_or(header.base_timestamp);
     let shift_ms = header.base_timestamp.wrapping_sub(base_timestamp);
@@ -172,23 +172,23 @@ pub fn thin(
     let bytes = match encode(CompressionType::of_codec(header.codec()), &mut write, sink) {
         Ok(sink) => sink.bytes,
         Err(Stopped::Broken(broken)) => return Err(broken),
-        Err(Stopped::Full) => return Ok(Recompressed::TooLarge),
+        Err(Stopped::Full) => return Ok(RecompressedBatch::TooLarge),
     };
     let attributes = header.attributes | horizon_ms.map_or(0, |_| DELETE_HORIZON);
     let max_timestamp = survivors.max_timestamp.unwrap_or(header.max_timestamp);
-    let thinned = Header { attributes, base_timestamp, max_timestamp, count: survivors.count, ..*header };
-    Ok(Recompressed::Batch(sealed(bytes, &thinned)))
+    let thinned = BatchHeader { attributes, base_timestamp, max_timestamp, count: survivors.count, ..*header };
+    Ok(RecompressedBatch::Batch(sealed(bytes, &thinned)))
 }
 
 /// Returns the batch without any record (T-555).
-pub fn header_only(batch: &[u8], header: &Header) -> Vec<u8> {
+pub fn header_only(batch: &[u8], header: &BatchHeader) -> Vec<u8> {
     let attributes = header.attributes & !(CODEC | DELETE_HORIZON);
     let front = batch.get(..HEADER_BYTES).unwrap_or_default().to_vec();
-    sealed(front, &Header { attributes, base_timestamp: -1, count: 0, ..*header })
+    sealed(front, &BatchHeader { attributes, base_timestamp: -1, count: 0, ..*header })
 }
 
 /// Writes the fields that compaction changes, the length and the checksum.
-fn sealed(mut bytes: Vec<u8>, header: &Header) -> Vec<u8> {
+fn sealed(mut bytes: Vec<u8>, header: &BatchHeader) -> Vec<u8> {
     let length = i32::try_from(bytes.len().saturating_sub(LENGTH_PREFIX_BYTES)).unwrap_or(i32::MAX);
     put(&mut bytes, 8, &length.to_be_bytes());
     put(&mut bytes, 21, &header.attributes.to_be_bytes());
@@ -202,7 +202,7 @@ fn sealed(mut bytes: Vec<u8>, header: &Header) -> Vec<u8> {
 
 fn copy(
     source: &mut impl ByteSource,
-    survivors: &Survivors,
+    survivors: &KeptRecords,
     shift_ms: i64,
     to: &mut impl Write,
 ) -> Result<(), Stopped> {

@@ -22,7 +22,7 @@ pub enum AlterOp {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Alteration {
+pub struct ConfigAlteration {
     pub key: String,
     pub op: AlterOp,
 }
@@ -47,7 +47,7 @@ impl TopicSettings {
     ///
     /// A duplicate key is INVALID_REQUEST. An unknown key, a list operation on a non-list, or an invalid result is
     /// INVALID_CONFIG.
-    pub fn altered(&self, changes: &[Alteration], levels: &BrokerLevels) -> Result<Self, CatalogError> {
+    pub fn altered(&self, changes: &[ConfigAlteration], levels: &BrokerLevels) -> Result<Self, CatalogError> {
         let mut named = SortedSet::new();
         for change in changes {
             if !named.insert(change.key.as_str()) {
@@ -56,7 +56,7 @@ impl TopicSettings {
             }
         }
         let mut next = self.clone();
-        for Alteration { key, op } in changes {
+        for ConfigAlteration { key, op } in changes {
             next = match op {
                 AlterOp::Set(value) => next.set(key, value)?,
                 // Unknown keys can be deleted too, so that stale ones can be cleaned up.

@@ -5,25 +5,25 @@ use std::borrow::Cow;
 use crate::SortedMap;
 use crate::catalog::describe::{ConfigSource, ConfigType};
 use crate::catalog::keys::{ConfigKey, Fallback, KEYS, Parsed};
-use crate::catalog::names::Case;
+use crate::catalog::names::NameCase;
 
 /// The broker's defaults for topics.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Defaults {
+pub struct TopicDefaults {
     /// `num.partitions`.
     pub partitions: i32,
     /// The id of this broker (M-203).
     pub node_id: i32,
-    pub replication: Replication,
+    pub replication: ReplicationPolicy,
     pub levels: BrokerLevels,
-    pub case: Case,
+    pub case: NameCase,
     /// `transactions.history`.
     pub has_history: bool,
 }
 
 /// How a replication factor above 1 is handled (M-230).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Replication {
+pub enum ReplicationPolicy {
     /// The request fails with INVALID_REPLICATION_FACTOR, as in Kafka.
     Refuse,
     /// The topic gets one replica, and the response reports that.

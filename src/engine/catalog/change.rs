@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::catalog::create::no_such_topic;
 use crate::catalog::describe::{ResourceKind, check_own_id};
 use crate::catalog::settings::{excerpt, invalid};
-use crate::catalog::{AlterOp, Alteration, Catalog, CatalogError, Defaults, Topic, TopicSettings, names};
+use crate::catalog::{AlterOp, Catalog, CatalogError, ConfigAlteration, Topic, TopicDefaults, TopicSettings, names};
 use crate::group::share::letters::TOPIC_CONFIG;
 use crate::{Refusal, SortedMap, SortedSet};
 
@@ -18,7 +18,7 @@ pub struct ChangeConfigs {
     /// The resource type code.
     pub kind: i8,
     pub name: String,
-    pub change: Change,
+    pub change: ConfigChange,
 }
 
 impl ChangeConfigs {
@@ -37,7 +37,7 @@ impl ChangeConfigs {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Change {
+pub enum ConfigChange {
     /// The key, operation code and value of each IncrementalAlterConfigs entry.
     Keys(Vec<(String, i8, Option<String>)>),
     /// The complete new configs of an AlterConfigs request.
@@ -49,7 +49,11 @@ type Changed = Option<(Arc<Topic>, TopicSettings)>;
 
 impl Catalog {
     /// Validates a request and returns one result per resource, in request order.
-    pub fn plan_change(&self, resources: &[ChangeConfigs], defaults: &Defaults) -> Vec<Result<Changed, CatalogError>> {
+    pub fn plan_change(
+        &self,
+        resources: &[ChangeConfigs],
+        defaults: &TopicDefaults,
+    ) -> Vec<Result<Changed, CatalogError>> {
         let mut counts: SortedMap<(i8, &str), usize> = SortedMap::new();
         for resource in resources {
             let count = counts.entry((resource.kind, &resource.name)).or_default();
@@ -64,7 +68,7 @@ impl Catalog {
         results.collect()
     }
 
-    fn check_change(&self, resource: &ChangeConfigs, defaults: &Defaults) -> Result<Changed, CatalogError> {
+    fn check_change(&self, resource: &ChangeConfigs, defaults: &TopicDefaults) -> Result<Changed, CatalogError> {
         let ChangeConfigs { kind, name, change } = resource;
         let unknown = || refused(format!("The resource type {kind} is not known."));
         match ResourceKind::from_code(*kind).ok_or_else(unknown)? {
@@ -91,8 +95,8 @@ impl Catalog {
     fn check_topic(
         &self,
         name: &str,
-        change: &Change,
-        defaults: &Defaults,
+        change: &ConfigChange,
+        defaults: &TopicDefaults,
     ) -> Result<(Arc<Topic>, TopicSettings), CatalogError> {
         if name.is_empty() {
             return Err(refused("The resource has no name."));
@@ -100,20 +104,20 @@ impl Catalog {
         names::check_name(name).map_err(|bad| CatalogError::new(Refusal::InvalidTopic, bad.to_string()))?;
         let topic = self.topic(name);
         let settings = match change {
-            Change::Keys(_) => {
+            ConfigChange::Keys(_) => {
                 let before = topic.map(|topic| topic.settings.clone()).unwrap_or_default();
                 before.altered(&change.alterations()?, &defaults.levels)?
             }
-            Change::All(given) => TopicSettings::replaced(given, &defaults.levels)?,
+            ConfigChange::All(given) => TopicSettings::replaced(given, &defaults.levels)?,
         };
         let topic = topic.ok_or_else(|| no_such_topic(name))?;
         Ok((Arc::clone(topic), settings))
     }
 }
 
-impl Change {
+impl ConfigChange {
     /// Decodes the operations. Each AlterConfigs entry becomes a SET.
-    pub(crate) fn alterations(&self) -> Result<Vec<Alteration>, CatalogError> {
+    pub(crate) fn alterations(&self) -> Result<Vec<ConfigAlteration>, CatalogError> {
         let mut requested = Vec::new();
         let mut named = SortedSet::new();
         for (key, code, value) in self.entries() {
@@ -121,7 +125,7 @@ impl Change {
                 return Err(refused(format!("The config {} is named twice.", excerpt(key))));
             }
             let op = AlterOp::from_code(code, value.map(str::to_owned))?;
-            requested.push(Alteration { key: key.to_owned(), op });
+            requested.push(ConfigAlteration { key: key.to_owned(), op });
         }
         Ok(requested)
     }
@@ -138,10 +142,10 @@ impl Change {
 }
 
 /// Broker configs change only with a restart. DELETE succeeds, because no dynamic value exists.
-fn check_broker(requested: &[Alteration]) -> Result<(), CatalogError> {
+fn check_broker(requested: &[ConfigAlteration]) -> Result<(), CatalogError> {
     match requested.iter().find(|requested| requested.op != AlterOp::Delete) {
         None => Ok(()),
-        Some(Alteration { key, .. }) => {
+        Some(ConfigAlteration { key, .. }) => {
             let key = excerpt(key);
             Err(refused(format!(
                 "Cannot update these configs dynamically: [{key}]; set them in the broker's configuration."
@@ -151,15 +155,17 @@ fn check_broker(requested: &[Alteration]) -> Result<(), CatalogError> {
 }
 
 /// No logger can be set.
-fn check_logger(change: &Change) -> Result<(), CatalogError> {
+fn check_logger(change: &ConfigChange) -> Result<(), CatalogError> {
     match change {
-        Change::All(_) => Err(refused("Loggers cannot be set here. Change the log level with `oncelog log-level`.")),
-        Change::Keys(_) => match change.alterations()?.first() {
+        ConfigChange::All(_) => {
+            Err(refused("Loggers cannot be set here. Change the log level with `oncelog log-level`."))
+        }
+        ConfigChange::Keys(_) => match change.alterations()?.first() {
             None => Ok(()),
-            Some(Alteration { op: AlterOp::Append(_) | AlterOp::Subtract(_), .. }) => {
+            Some(ConfigAlteration { op: AlterOp::Append(_) | AlterOp::Subtract(_), .. }) => {
                 Err(refused("A logger's level is not a list."))
             }
-            Some(Alteration { key, op: AlterOp::Set(_) | AlterOp::Delete }) => Err(invalid(format!(
+            Some(ConfigAlteration { key, op: AlterOp::Set(_) | AlterOp::Delete }) => Err(invalid(format!(
                 "Logger {} cannot be set here. Change the log level with `oncelog log-level`.",
                 excerpt(key)
             ))),

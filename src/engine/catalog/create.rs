@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use crate::catalog::settings::excerpt;
-use crate::catalog::{Case, Catalog, CatalogError, Defaults, Replicas, Replication, Topic, TopicSettings, names};
+use crate::catalog::{
+    Catalog, CatalogError, NameCase, ReplicationPolicy, Topic, TopicDefaults, TopicReplicas, TopicSettings, names,
+};
 use crate::log::segments::JOURNAL_TOPIC;
 use crate::{Refusal, SortedMap, SortedSet, history};
 
@@ -29,11 +31,11 @@ pub struct CreateTopic {
     pub configs: Vec<(String, Option<String>)>,
     /// Whether to run the same checks without creating the topic (M-227).
     pub validate_only: bool,
-    pub by: Creator,
+    pub by: TopicCreator,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Creator {
+pub enum TopicCreator {
     Client,
     /// The broker itself, which may use the names of internal topics (M-211).
     Broker,
@@ -50,7 +52,7 @@ impl CreateTopic {
             registered: Arc::default(),
             configs: Vec::new(),
             validate_only: false,
-            by: Creator::Client,
+            by: TopicCreator::Client,
         }
     }
 
@@ -58,10 +60,15 @@ impl CreateTopic {
     /// because offsets are stored in `meta.db`.
     pub fn offsets() -> Self {
         let compact = ("cleanup.policy".to_owned(), Some("compact".to_owned()));
-        Self { partitions: Some(1), configs: vec![compact], by: Creator::Broker, ..Self::by_defaults(names::OFFSETS) }
+        Self {
+            partitions: Some(1),
+            configs: vec![compact],
+            by: TopicCreator::Broker,
+            ..Self::by_defaults(names::OFFSETS)
+        }
     }
 
-    fn requested_partitions(&self, defaults: &Defaults) -> i64 {
+    fn requested_partitions(&self, defaults: &TopicDefaults) -> i64 {
         match (self.assignments.len(), self.partitions) {
             (0, None | Some(-1)) => i64::from(defaults.partitions),
             (0, Some(count)) => i64::from(count.max(0)),
@@ -77,7 +84,7 @@ pub struct TopicPlan {
     pub partitions: i32,
     pub settings: TopicSettings,
     /// `None` on a single node.
-    pub replicas: Option<Arc<Replicas>>,
+    pub replicas: Option<Arc<TopicReplicas>>,
 }
 
 /// Whether Metadata may create missing topics. The broker's setting, the request's flag and the caller's ACLs must all
@@ -103,7 +110,7 @@ impl Catalog {
         &self,
         specs: &[CreateTopic],
         permit: impl Fn(&str) -> Result<(), CatalogError>,
-        defaults: &Defaults,
+        defaults: &TopicDefaults,
     ) -> Vec<(String, Result<TopicPlan, CatalogError>)> {
         let requested = specs.iter().fold(0_i64, |sum, spec| sum.saturating_add(spec.requested_partitions(defaults)));
         let mut taken = TakenNames::default();
@@ -118,7 +125,7 @@ impl Catalog {
         &self,
         spec: &CreateTopic,
         permit: impl Fn(&str) -> Result<(), CatalogError>,
-        defaults: &Defaults,
+        defaults: &TopicDefaults,
     ) -> Result<TopicPlan, CatalogError> {
         check_not_reserved(self, spec, defaults)?;
         permit(&spec.name)?;
@@ -126,7 +133,7 @@ impl Catalog {
     }
 
     /// Runs the checks that depend on neither the rest of the request nor ACLs, in Kafka's order (M-222 to M-224).
-    pub(crate) fn check_create(&self, spec: &CreateTopic, defaults: &Defaults) -> Result<TopicPlan, CatalogError> {
+    pub(crate) fn check_create(&self, spec: &CreateTopic, defaults: &TopicDefaults) -> Result<TopicPlan, CatalogError> {
         check_not_reserved(self, spec, defaults)?;
         self.check_new_name(&spec.name)?;
         self.check_case(&spec.name, defaults.case)?;
@@ -136,7 +143,8 @@ impl Catalog {
         } else {
             check_assignments(spec, defaults)?
         };
-        let replicas = (defaults.replication == Replication::Cluster).then(|| Arc::new(Replicas::requested(spec)));
+        let replicas =
+            (defaults.replication == ReplicationPolicy::Cluster).then(|| Arc::new(TopicReplicas::requested(spec)));
         Ok(TopicPlan { partitions, settings, replicas })
     }
 
@@ -144,7 +152,12 @@ impl Catalog {
     ///
     /// An invalid or colliding name is INVALID_TOPIC_EXCEPTION. A missing topic that may not be created is
     /// UNKNOWN_TOPIC_OR_PARTITION.
-    pub fn lookup(&self, name: &str, auto_create: AutoCreate, defaults: &Defaults) -> Result<MetadataLookup, Refusal> {
+    pub fn lookup(
+        &self,
+        name: &str,
+        auto_create: AutoCreate,
+        defaults: &TopicDefaults,
+    ) -> Result<MetadataLookup, Refusal> {
         if let Some(topic) = self.topic(name) {
             return Ok(MetadataLookup::Exists(Arc::clone(topic)));
         }
@@ -171,7 +184,7 @@ impl Catalog {
     }
 
     /// Requires that new partitions of this topic get directories of their own on the volume (M-222).
-    pub(super) fn check_case(&self, name: &str, case: Case) -> Result<(), CatalogError> {
+    pub(super) fn check_case(&self, name: &str, case: NameCase) -> Result<(), CatalogError> {
         match self.confused_with(name, case) {
             Some(existing) => Err(confused(name, existing.as_str())),
             None if case.confuses(name, JOURNAL_TOPIC) => Err(confused(name, "the broker's journal")),
@@ -189,10 +202,10 @@ struct TakenNames {
 
 impl TakenNames {
     /// Reserves a name, unless it collides with an earlier one (M-225).
-    fn take(&mut self, name: &str, case: Case) -> Result<(), CatalogError> {
+    fn take(&mut self, name: &str, case: NameCase) -> Result<(), CatalogError> {
         let other = "another topic of this request";
         let lowered = name.to_ascii_lowercase();
-        if case == Case::Ignored && self.lowered.contains(&lowered) {
+        if case == NameCase::Ignored && self.lowered.contains(&lowered) {
             return Err(confused(name, other));
         }
         if !self.flattened.insert(names::flattened(name)) {
@@ -249,10 +262,10 @@ pub(super) fn too_many_partitions(requested: i64) -> CatalogError {
 
 /// Rejects the name of Kafka's metadata log (M-221) and those of internal topics that do not exist yet. A client's
 /// topic with such a name would be mistaken for the internal one.
-fn check_not_reserved(catalog: &Catalog, spec: &CreateTopic, defaults: &Defaults) -> Result<(), CatalogError> {
+fn check_not_reserved(catalog: &Catalog, spec: &CreateTopic, defaults: &TopicDefaults) -> Result<(), CatalogError> {
     let name = spec.name.as_str();
     let is_brokers = names::is_internal(name) || name == history::TOPIC && defaults.has_history;
-    let kept = is_brokers && spec.by == Creator::Client && catalog.topic(name).is_none();
+    let kept = is_brokers && spec.by == TopicCreator::Client && catalog.topic(name).is_none();
     let reserved = name == names::CLUSTER_METADATA || kept;
     if reserved {
         return Err(CatalogError::new(Refusal::InvalidRequest, format!("The topic name {name} is reserved.")));
@@ -261,7 +274,7 @@ fn check_not_reserved(catalog: &Catalog, spec: &CreateTopic, defaults: &Defaults
 }
 
 /// Validates the partition count and the replication factor (M-224, M-229, M-230).
-fn check_counts(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, CatalogError> {
+fn check_counts(spec: &CreateTopic, defaults: &TopicDefaults) -> Result<i32, CatalogError> {
     let factor = spec.replication_factor;
     if factor == 0 || factor < -1 {
         let message = format!("The replication factor {factor} is neither positive nor -1.");
@@ -279,7 +292,7 @@ fn check_counts(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, CatalogE
         return Err(too_many_partitions(i64::from(partitions)));
     }
     match defaults.replication {
-        Replication::Refuse if factor > 1 => {
+        ReplicationPolicy::Refuse if factor > 1 => {
             let message = format!(
                 "Unable to replicate the partition {factor} time(s): The target replication factor of {factor} cannot \
                  be reached because only 1 broker(s) are registered. With topics.accept_replication_factor = true, \
@@ -287,12 +300,12 @@ fn check_counts(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, CatalogE
             );
             Err(CatalogError::new(Refusal::InvalidReplicationFactor, message))
         }
-        Replication::Refuse | Replication::Clamp | Replication::Cluster => Ok(partitions),
+        ReplicationPolicy::Refuse | ReplicationPolicy::Clamp | ReplicationPolicy::Cluster => Ok(partitions),
     }
 }
 
 /// Validates a manual replica assignment and returns the partition count (M-224).
-fn check_assignments(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, CatalogError> {
+fn check_assignments(spec: &CreateTopic, defaults: &TopicDefaults) -> Result<i32, CatalogError> {
     if spec.replication_factor != -1 {
         return Err(not_both("the replication factor"));
     }
@@ -323,16 +336,16 @@ fn bad_assignment(message: String) -> CatalogError {
 }
 
 /// Validates one partition's replicas, which must be different brokers that exist (M-224).
-pub(super) fn check_brokers(brokers: &[i32], registered: &[i32], defaults: &Defaults) -> Result<(), CatalogError> {
+pub(super) fn check_brokers(brokers: &[i32], registered: &[i32], defaults: &TopicDefaults) -> Result<(), CatalogError> {
     if brokers.is_empty() {
         return Err(bad_assignment("A partition is assigned to no broker.".to_owned()));
     }
     let mut seen = SortedSet::new();
     for broker in brokers {
         let is_known = match defaults.replication {
-            Replication::Refuse => *broker == defaults.node_id,
-            Replication::Clamp => *broker >= 0,
-            Replication::Cluster => registered.contains(broker),
+            ReplicationPolicy::Refuse => *broker == defaults.node_id,
+            ReplicationPolicy::Clamp => *broker >= 0,
+            ReplicationPolicy::Cluster => registered.contains(broker),
         };
         if !is_known {
             return Err(bad_assignment(format!("The broker {broker} is not registered.")));

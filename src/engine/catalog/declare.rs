@@ -2,7 +2,7 @@
 
 use crate::TopicName;
 use crate::catalog::{
-    BrokerLevels, Catalog, Change, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic, TopicSettings,
+    BrokerLevels, Catalog, ChangeConfigs, ConfigChange, CreateTopic, GrowTopic, ResourceKind, Topic, TopicSettings,
 };
 
 #[cfg(test)]
@@ -10,7 +10,7 @@ mod tests;
 
 /// Whether the broker can store what was declared before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Declarations {
+pub enum DeclarationStorage {
     /// A config is applied when its declaration changes, so a restart takes back nothing that an operator has set.
     Stored,
     /// A cluster in an earlier format applies every declared config, as its members of the earlier release do.
@@ -27,12 +27,12 @@ pub struct DeclarationPlan {
     /// Topics whose configs differ.
     pub change: Vec<ChangeConfigs>,
     /// The differences to log.
-    pub differences: Vec<Difference>,
+    pub differences: Vec<TopicDifference>,
 }
 
 /// How an existing topic differs from its declaration.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Difference {
+pub enum TopicDifference {
     /// A config differs and gets the declared value.
     Setting {
         topic: TopicName,
@@ -49,7 +49,12 @@ pub enum Difference {
 
 impl Catalog {
     /// Compares the declarations with the existing topics.
-    pub fn declare(&self, specs: &[CreateTopic], declarations: Declarations, levels: &BrokerLevels) -> DeclarationPlan {
+    pub fn declare(
+        &self,
+        specs: &[CreateTopic],
+        declarations: DeclarationStorage,
+        levels: &BrokerLevels,
+    ) -> DeclarationPlan {
         let mut declared = DeclarationPlan::default();
         for spec in specs {
             match self.topic(&spec.name) {
@@ -71,14 +76,14 @@ impl CreateTopic {
 }
 
 impl DeclarationPlan {
-    fn compare(&mut self, topic: &Topic, spec: &CreateTopic, declarations: Declarations, levels: &BrokerLevels) {
+    fn compare(&mut self, topic: &Topic, spec: &CreateTopic, declarations: DeclarationStorage, levels: &BrokerLevels) {
         let current = topic.partition_count();
         match spec.partitions {
             Some(count) if count > current => {
                 self.grow.push(GrowTopic::to(&spec.name, count));
             }
             Some(declared) if declared < current => {
-                self.differences.push(Difference::MorePartitions { topic: topic.name.clone(), current, declared });
+                self.differences.push(TopicDifference::MorePartitions { topic: topic.name.clone(), current, declared });
             }
             Some(_) | None => {}
         }
@@ -96,25 +101,25 @@ impl DeclarationPlan {
                 continue;
             }
             let applies = match (declarations, &topic.declared) {
-                (Declarations::NotStored, _) => true,
-                (Declarations::Stored, Some(earlier)) => earlier.get(key) != Some(&*declared),
+                (DeclarationStorage::NotStored, _) => true,
+                (DeclarationStorage::Stored, Some(earlier)) => earlier.get(key) != Some(&*declared),
                 // Nothing tells whether the value or the declaration is the newer one. An operator may also have
                 // raised a retention by going back to the default. The broker itself has set the history's configs.
-                (Declarations::Stored, None) => (was.is_none() || topic.is_history()) && !keeps_less(key),
+                (DeclarationStorage::Stored, None) => (was.is_none() || topic.is_history()) && !keeps_less(key),
             };
             let topic = topic.name.clone();
             let key = key.clone();
             let was = was.map(str::to_owned);
             if applies {
                 keys.push((key.clone(), ChangeConfigs::SET, value.clone()));
-                self.differences.push(Difference::Setting { topic, key, was, declared });
+                self.differences.push(TopicDifference::Setting { topic, key, was, declared });
             } else {
-                self.differences.push(Difference::KeptSetting { topic, key, kept: was, declared });
+                self.differences.push(TopicDifference::KeptSetting { topic, key, kept: was, declared });
             }
         }
         if !keys.is_empty() {
             let kind = ResourceKind::TOPIC;
-            self.change.push(ChangeConfigs { kind, name: spec.name.clone(), change: Change::Keys(keys) });
+            self.change.push(ChangeConfigs { kind, name: spec.name.clone(), change: ConfigChange::Keys(keys) });
         }
     }
 }

@@ -6,7 +6,7 @@ use crate::catalog::broker::{BROKER_KEYS, BrokerKey, all_fallbacks};
 use crate::catalog::create::no_such_topic;
 use crate::catalog::keys::{ConfigKey, Fallback};
 use crate::catalog::settings::excerpt;
-use crate::catalog::{Catalog, CatalogError, Defaults, TopicSettings, names};
+use crate::catalog::{Catalog, CatalogError, TopicDefaults, TopicSettings, names};
 use crate::{Refusal, SortedSet};
 
 #[cfg(test)]
@@ -119,7 +119,7 @@ pub enum ConfigValue {
 
 /// A level at which a key has a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Synonym {
+pub struct ConfigSynonym {
     /// The key's name at that level.
     pub name: String,
     /// Its value there, in that name's unit.
@@ -136,7 +136,7 @@ pub struct ConfigEntry {
     /// Whether only a restart can change it.
     pub read_only: bool,
     /// All levels at which it has a value, the one in effect first.
-    pub synonyms: Vec<Synonym>,
+    pub synonyms: Vec<ConfigSynonym>,
     pub kind: ConfigType,
     pub documentation: Option<Cow<'static, str>>,
 }
@@ -164,7 +164,7 @@ impl Catalog {
         kind: ResourceKind,
         name: &str,
         keys: Option<&[String]>,
-        defaults: &Defaults,
+        defaults: &TopicDefaults,
     ) -> Result<Vec<ConfigEntry>, CatalogError> {
         match kind {
             ResourceKind::Topic => {
@@ -175,7 +175,7 @@ impl Catalog {
             ResourceKind::Broker if name.is_empty() => Ok(describe_all_brokers(KeyFilter(keys), defaults)),
             ResourceKind::Broker => {
                 let node_id = check_own_id(name, defaults)?;
-                Ok(describe_broker(KeyFilter(keys), &Defaults { node_id, ..defaults.clone() }))
+                Ok(describe_broker(KeyFilter(keys), &TopicDefaults { node_id, ..defaults.clone() }))
             }
             // Clients cannot read or set the log level. `kafka-configs.sh` sends a change only for a logger that is listed,
             // so without this one its user would never get the refusal that names the right command.
@@ -194,10 +194,10 @@ impl Catalog {
 }
 
 /// Returns the id. A cluster's leader answers for every member.
-pub(super) fn check_own_id(name: &str, defaults: &Defaults) -> Result<i32, CatalogError> {
+pub(super) fn check_own_id(name: &str, defaults: &TopicDefaults) -> Result<i32, CatalogError> {
     let node_id = defaults.node_id;
     if let Ok(named @ 0..) = name.parse()
-        && (named == node_id || defaults.replication == super::Replication::Cluster)
+        && (named == node_id || defaults.replication == super::ReplicationPolicy::Cluster)
     {
         return Ok(named);
     }
@@ -207,7 +207,7 @@ pub(super) fn check_own_id(name: &str, defaults: &Defaults) -> Result<i32, Catal
 
 impl TopicSettings {
     /// Returns the topic's effective configs, sorted by key. The CreateTopics response uses them too (M-226).
-    pub fn describe(&self, keys: Option<&[String]>, defaults: &Defaults) -> Vec<ConfigEntry> {
+    pub fn describe(&self, keys: Option<&[String]>, defaults: &TopicDefaults) -> Vec<ConfigEntry> {
         let wanted = KeyFilter(keys);
         let known = self
             .visible_keys(&defaults.levels)
@@ -219,11 +219,11 @@ impl TopicSettings {
         entries
     }
 
-    fn describe_key(&self, key: &'static ConfigKey, defaults: &Defaults) -> ConfigEntry {
+    fn describe_key(&self, key: &'static ConfigKey, defaults: &TopicDefaults) -> ConfigEntry {
         let levels = self.levels(key, &defaults.levels);
         let synonyms: Vec<_> = levels
             .into_iter()
-            .map(|level| Synonym {
+            .map(|level| ConfigSynonym {
                 name: level.name.to_owned(),
                 // A topic override is normalized. Broker values are reported as written.
                 value: if level.source == ConfigSource::Topic { level.parsed.text() } else { level.text.into_owned() },
@@ -243,7 +243,7 @@ impl TopicSettings {
     }
 }
 
-fn source_of(synonyms: &[Synonym]) -> ConfigSource {
+fn source_of(synonyms: &[ConfigSynonym]) -> ConfigSource {
     synonyms.first().map_or(ConfigSource::Default, |synonym| synonym.source)
 }
 
@@ -261,7 +261,7 @@ fn describe_unknown(name: &str) -> ConfigEntry {
 }
 
 /// Returns the topic defaults and the read-only broker configs.
-fn describe_broker(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntry> {
+fn describe_broker(wanted: KeyFilter<'_>, defaults: &TopicDefaults) -> Vec<ConfigEntry> {
     let mut entries = Vec::new();
     for key in BROKER_KEYS.iter().filter(|key| wanted.has(key.name)) {
         entries.extend(describe_broker_key(key, defaults));
@@ -277,7 +277,7 @@ fn describe_broker(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntr
 }
 
 /// Returns only the dynamic cluster-wide defaults.
-fn describe_all_brokers(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntry> {
+fn describe_all_brokers(wanted: KeyFilter<'_>, defaults: &TopicDefaults) -> Vec<ConfigEntry> {
     let given: SortedSet<&str> = defaults.levels.dynamic_default.keys().map(String::as_str).collect();
     let set = all_fallbacks().filter(|(_, fallback)| given.contains(fallback.name) && wanted.has(fallback.name));
     let mut entries: Vec<_> = set
@@ -295,7 +295,7 @@ fn describe_all_brokers(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<Confi
     entries
 }
 
-fn describe_fallback(key: &'static ConfigKey, fallback: &'static Fallback, defaults: &Defaults) -> ConfigEntry {
+fn describe_fallback(key: &'static ConfigKey, fallback: &'static Fallback, defaults: &TopicDefaults) -> ConfigEntry {
     let mut synonyms = broker_synonyms(fallback.name, defaults);
     if synonyms.is_empty() {
         synonyms.extend(in_its_unit(key, fallback, defaults));
@@ -303,7 +303,7 @@ fn describe_fallback(key: &'static ConfigKey, fallback: &'static Fallback, defau
     let is_last = key.fallback.last().is_some_and(|last| last.name == fallback.name);
     if let Some(text) = fallback.default_text(key).filter(|_| is_last) {
         let value = text.into_owned();
-        synonyms.push(Synonym { name: fallback.name.to_owned(), value, source: ConfigSource::Default });
+        synonyms.push(ConfigSynonym { name: fallback.name.to_owned(), value, source: ConfigSource::Default });
     }
     ConfigEntry {
         name: fallback.name.to_owned(),
@@ -318,7 +318,7 @@ fn describe_fallback(key: &'static ConfigKey, fallback: &'static Fallback, defau
 }
 
 /// Converts the value of a higher-priority synonym into this config's unit, if the result is a whole number.
-fn in_its_unit(key: &ConfigKey, fallback: &Fallback, defaults: &Defaults) -> Option<Synonym> {
+fn in_its_unit(key: &ConfigKey, fallback: &Fallback, defaults: &TopicDefaults) -> Option<ConfigSynonym> {
     let stronger = key.fallback.iter().take_while(|other| other.name != fallback.name);
     let mut given =
         stronger.flat_map(|other| broker_synonyms(other.name, defaults).into_iter().map(move |one| (other, one)));
@@ -329,11 +329,11 @@ fn in_its_unit(key: &ConfigKey, fallback: &Fallback, defaults: &Defaults) -> Opt
         _ if amount.checked_rem(fallback.unit)? == 0 => amount.checked_div(fallback.unit)?,
         _ => return None,
     };
-    Some(Synonym { name: fallback.name.to_owned(), value: value.to_string(), source: given.source })
+    Some(ConfigSynonym { name: fallback.name.to_owned(), value: value.to_string(), source: given.source })
 }
 
 /// Returns `None` if the config has neither a value nor a default.
-fn describe_broker_key(key: &BrokerKey, defaults: &Defaults) -> Option<ConfigEntry> {
+fn describe_broker_key(key: &BrokerKey, defaults: &TopicDefaults) -> Option<ConfigEntry> {
     let mut synonyms = broker_synonyms(key.name, defaults);
     let actual = match key.name {
         "broker.id" | "node.id" => Some(defaults.node_id),
@@ -343,12 +343,12 @@ fn describe_broker_key(key: &BrokerKey, defaults: &Defaults) -> Option<ConfigEnt
     if let Some(number) = actual {
         let name = key.name.to_owned();
         let value = number.to_string();
-        synonyms = vec![Synonym { name, value, source: ConfigSource::StaticBroker }];
+        synonyms = vec![ConfigSynonym { name, value, source: ConfigSource::StaticBroker }];
     }
     if let Some(default) = key.default {
         let name = key.name.to_owned();
         let value = default.to_owned();
-        synonyms.push(Synonym { name, value, source: ConfigSource::Default });
+        synonyms.push(ConfigSynonym { name, value, source: ConfigSource::Default });
     }
     if synonyms.is_empty() {
         return None;
@@ -364,14 +364,14 @@ fn describe_broker_key(key: &BrokerKey, defaults: &Defaults) -> Option<ConfigEnt
     })
 }
 
-fn broker_synonyms(name: &str, defaults: &Defaults) -> Vec<Synonym> {
+fn broker_synonyms(name: &str, defaults: &TopicDefaults) -> Vec<ConfigSynonym> {
     let levels = defaults.levels.highest_first();
     let found = levels.into_iter().filter_map(|(source, given)| {
-        given.get(name).map(|value| Synonym { name: name.to_owned(), value: value.clone(), source })
+        given.get(name).map(|value| ConfigSynonym { name: name.to_owned(), value: value.clone(), source })
     });
     found.collect()
 }
 
-fn value_of(synonyms: &[Synonym]) -> ConfigValue {
+fn value_of(synonyms: &[ConfigSynonym]) -> ConfigValue {
     synonyms.first().map_or(ConfigValue::Absent, |synonym| ConfigValue::Text(synonym.value.clone()))
 }

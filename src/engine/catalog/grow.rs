@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::catalog::create::{MAX_NEW_PARTITIONS, check_brokers, no_such_topic, plan_each, too_many_partitions};
-use crate::catalog::{Catalog, CatalogError, Defaults, Topic};
+use crate::catalog::{Catalog, CatalogError, Topic, TopicDefaults};
 use crate::{PartitionId, Refusal, TopicId};
 
 /// One topic of a CreatePartitions request.
@@ -28,7 +28,7 @@ impl GrowTopic {
 impl Catalog {
     /// Validates a CreatePartitions request and returns the number of partitions to add per name, in order of first
     /// appearance (M-234). The total has the same limit as in CreateTopics (M-221).
-    pub fn plan_grow(&self, specs: &[GrowTopic], defaults: &Defaults) -> Vec<(String, Result<i32, CatalogError>)> {
+    pub fn plan_grow(&self, specs: &[GrowTopic], defaults: &TopicDefaults) -> Vec<(String, Result<i32, CatalogError>)> {
         let added = |spec: &GrowTopic| {
             let current = self.topic(&spec.name)?.partition_count();
             Some(i64::from(spec.count.saturating_sub(current).max(0)))
@@ -38,7 +38,7 @@ impl Catalog {
     }
 
     /// Validates growing a topic to `count` partitions and returns the number to add.
-    pub(crate) fn check_grow(&self, spec: &GrowTopic, defaults: &Defaults) -> Result<i32, CatalogError> {
+    pub(crate) fn check_grow(&self, spec: &GrowTopic, defaults: &TopicDefaults) -> Result<i32, CatalogError> {
         let GrowTopic { name, count, assignments, registered } = spec;
         let topic = self.topic(name).ok_or_else(|| no_such_topic(name))?;
         if topic.is_history() {

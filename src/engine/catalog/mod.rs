@@ -26,17 +26,17 @@ use crate::counts::without;
 use crate::shared_map::SharedMap;
 use crate::{PartitionId, Refusal, TopicId, TopicName, history};
 
-pub use alter::{AlterOp, Alteration};
-pub use broker::{BrokerLevels, Defaults, Replication, broker_default};
-pub use change::{Change, ChangeConfigs};
-pub use create::{AutoCreate, CreateTopic, Creator, MAX_NEW_PARTITIONS, MetadataLookup, TopicPlan};
-pub use declare::{DeclarationPlan, Declarations, Difference};
-pub use describe::{ConfigEntry, ConfigSource, ConfigType, ConfigValue, ResourceKind, Synonym};
+pub use alter::{AlterOp, ConfigAlteration};
+pub use broker::{BrokerLevels, ReplicationPolicy, TopicDefaults, broker_default};
+pub use change::{ChangeConfigs, ConfigChange};
+pub use create::{AutoCreate, CreateTopic, MAX_NEW_PARTITIONS, MetadataLookup, TopicCreator, TopicPlan};
+pub use declare::{DeclarationPlan, DeclarationStorage, TopicDifference};
+pub use describe::{ConfigEntry, ConfigSource, ConfigSynonym, ConfigType, ConfigValue, ResourceKind};
 pub use grow::GrowTopic;
-pub use names::{BadName, CLUSTER_METADATA, Case, MAX_NAME_LENGTH, OFFSETS, check_name, is_internal};
-pub use replicas::{Brokers, Reassignment, Replicas};
+pub use names::{BadName, CLUSTER_METADATA, MAX_NAME_LENGTH, NameCase, OFFSETS, check_name, is_internal};
+pub use replicas::{Reassignment, ReplicaBrokers, TopicReplicas};
 pub use row::DamagedRow;
-pub use settings::{Cleanup, ISOLATION_CONFIG, LogSettings, StricterCleanup, TopicSettings};
+pub use settings::{CleanupPolicy, ISOLATION_CONFIG, LogSettings, StricterCleanup, TopicSettings};
 pub use topic::{Topic, is_valid_topic_id};
 
 /// The error code and message for a rejected topic or config request.
@@ -231,7 +231,7 @@ impl Catalog {
     }
 
     /// An existing topic other than `name` whose directories the volume would take for its own.
-    fn confused_with(&self, name: &str, case: Case) -> Option<&TopicName> {
+    fn confused_with(&self, name: &str, case: NameCase) -> Option<&TopicName> {
         let lower = name.to_ascii_lowercase();
         // One of the first two may be `name` itself.
         let capitalized = self.capitalized.iter_from(lower.as_str()).take(2).map(|(_, name)| name);

@@ -16,13 +16,13 @@ pub const CLUSTER_METADATA: &str = "__cluster_metadata";
 
 /// How the data directory's volume compares names. The directories of partitions are named after their topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Case {
+pub enum NameCase {
     Distinguished,
     /// `Orders-0` and `orders-0` are the same directory, as in a folder that Docker Desktop shares with its host.
     Ignored,
 }
 
-impl Case {
+impl NameCase {
     /// Whether the names differ, and the volume takes them for the same.
     pub fn confuses(self, name: &str, other: &str) -> bool {
         self == Self::Ignored && name != other && name.eq_ignore_ascii_case(other)

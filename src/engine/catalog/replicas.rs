@@ -9,25 +9,25 @@ const MAX_LISTED: usize = 64;
 
 /// What clients have asked for as the replicas of a topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Replicas {
+pub struct TopicReplicas {
     /// `None` stands for all brokers.
     pub factor: Option<usize>,
     /// The node ids of the partitions that have a list of their own.
     pub assigned: SortedMap<i32, Vec<i32>>,
 }
 
-/// New lists for partitions of one topic, which [`Brokers::check_reassignment`] has accepted.
+/// New lists for partitions of one topic, which [`ReplicaBrokers::check_reassignment`] has accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reassignment {
     pub topic: TopicId,
     pub lists: Vec<(i32, Vec<i32>)>,
     /// The brokers at the time of the request, from which the lists that clients saw until then follow.
-    pub brokers: Box<Brokers>,
+    pub brokers: Box<ReplicaBrokers>,
 }
 
 /// The brokers from which replicas are chosen.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Brokers {
+pub struct ReplicaBrokers {
     pub leader: i32,
     /// The leader, the other members, and the brokers that have stopped and are not unregistered yet.
     pub registered: SortedSet<i32>,
@@ -35,7 +35,7 @@ pub struct Brokers {
     pub are_all_replicas: bool,
 }
 
-impl Replicas {
+impl TopicReplicas {
     pub fn requested(spec: &CreateTopic) -> Self {
         let listed = spec.assignments.first().map(|(_, nodes)| nodes.len());
         let factor = listed.or_else(|| usize::try_from(spec.replication_factor).ok());
@@ -56,9 +56,9 @@ impl Replicas {
     }
 }
 
-impl Brokers {
+impl ReplicaBrokers {
     /// Returns the replicas of a partition. The leader is always among them, and no broker that is not registered.
-    pub fn replicas_of(&self, requested: Option<&Replicas>, index: i32) -> Vec<i32> {
+    pub fn replicas_of(&self, requested: Option<&TopicReplicas>, index: i32) -> Vec<i32> {
         let assigned = requested.and_then(|it| it.assigned.get(&index));
         let wanted = assigned.map(Vec::len).or(requested.and_then(|it| it.factor));
         let count = wanted.filter(|_| !self.are_all_replicas).unwrap_or(usize::MAX).min(self.registered.len());
@@ -101,19 +101,19 @@ impl Brokers {
 
 #[cfg(test)]
 mod tests {
-    use super::{Brokers, Replicas};
+    use super::{ReplicaBrokers, TopicReplicas};
 
-    fn brokers(leader: i32, registered: &[i32], are_all_replicas: bool) -> Brokers {
-        Brokers { leader, registered: registered.iter().copied().collect(), are_all_replicas }
+    fn brokers(leader: i32, registered: &[i32], are_all_replicas: bool) -> ReplicaBrokers {
+        ReplicaBrokers { leader, registered: registered.iter().copied().collect(), are_all_replicas }
     }
 
     #[test]
     fn a_partition_shows_what_was_asked_for_as_far_as_there_are_brokers() {
-        let factor = |count| Some(Replicas { factor: Some(count), ..Replicas::default() });
-        let assigned = |nodes: &[i32]| Some(Replicas::default().with([(0, nodes.to_vec())]));
+        let factor = |count| Some(TopicReplicas { factor: Some(count), ..TopicReplicas::default() });
+        let assigned = |nodes: &[i32]| Some(TopicReplicas::default().with([(0, nodes.to_vec())]));
         for (brokers, requested, index, expected) in [
             (brokers(2, &[1, 2, 3], false), None, 0, &[2, 1, 3][..]),
-            (brokers(2, &[1, 2, 3], false), Some(Replicas::default()), 2, &[2, 3, 1]),
+            (brokers(2, &[1, 2, 3], false), Some(TopicReplicas::default()), 2, &[2, 3, 1]),
             (brokers(2, &[1, 2, 3], false), factor(1), 0, &[2]),
             (brokers(2, &[1, 2, 3], false), factor(2), 0, &[2, 1]),
             (brokers(2, &[1, 2, 3], false), factor(2), 1, &[2, 3]),
@@ -136,7 +136,10 @@ mod tests {
         for (are_all_replicas, accepted) in [(false, 3), (true, 1)] {
             let brokers = brokers(2, &[1, 2, 3], are_all_replicas);
             for wanted in lists.iter().filter(|wanted| brokers.check_reassignment(wanted).is_ok()) {
-                assert_eq!(brokers.replicas_of(Some(&Replicas::default().with([(5, wanted.to_vec())])), 5), *wanted);
+                assert_eq!(
+                    brokers.replicas_of(Some(&TopicReplicas::default().with([(5, wanted.to_vec())])), 5),
+                    *wanted
+                );
             }
             assert_eq!(lists.iter().filter(|wanted| brokers.check_reassignment(wanted).is_ok()).count(), accepted);
         }

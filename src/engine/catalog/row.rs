@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::catalog::{Replicas, Topic, TopicSettings};
-use crate::fields::{Reader, Writer};
+use crate::catalog::{Topic, TopicReplicas, TopicSettings};
+use crate::fields::{RowReader, RowWriter};
 use crate::{PartitionId, SortedMap, TopicId, TopicName};
 
 const VERSION: u8 = 1;
@@ -26,7 +26,7 @@ const fn damaged(what: &'static str) -> DamagedRow {
 impl Topic {
     /// Encodes the id, name, partition ids and configs, in that order.
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = Writer::versioned(VERSION);
+        let mut out = RowWriter::versioned(VERSION);
         out.raw(&self.id.0).text(self.name.as_str()).count(self.parts.len());
         for part in &self.parts {
             out.i64(part.0);
@@ -38,7 +38,7 @@ impl Topic {
 
     /// Fails on an unknown version, a wrong length or invalid UTF-8.
     pub fn decode(row: &[u8]) -> Result<Self, DamagedRow> {
-        let mut reader = Reader::versioned(row, VERSION).ok_or(damaged("layout of a topic"))?;
+        let mut reader = RowReader::versioned(row, VERSION).ok_or(damaged("layout of a topic"))?;
         let id = TopicId(reader.array().ok_or(damaged("topic id"))?);
         let name = TopicName::from(reader.text().ok_or(damaged("topic name"))?);
         let mut parts = Vec::new();
@@ -64,7 +64,7 @@ impl Topic {
 
     /// Passes over the words that a later release may add.
     fn read_cluster_words(&mut self, words: &str) -> Option<()> {
-        let mut replicas = Replicas::default();
+        let mut replicas = TopicReplicas::default();
         for (key, value) in words.split(' ').filter_map(|word| word.split_once('=')) {
             if key == "factor" {
                 replicas.factor = Some(value.parse().ok()?);
@@ -79,7 +79,7 @@ impl Topic {
     }
 }
 
-fn cluster_words(replicas: &Replicas, raised_epoch: Option<i32>) -> String {
+fn cluster_words(replicas: &TopicReplicas, raised_epoch: Option<i32>) -> String {
     let mut words: Vec<String> = replicas.factor.iter().map(|factor| format!("factor={factor}")).collect();
     words.extend(raised_epoch.map(|epoch| format!("epoch={epoch}")));
     for (index, nodes) in &replicas.assigned {
@@ -90,7 +90,7 @@ fn cluster_words(replicas: &Replicas, raised_epoch: Option<i32>) -> String {
 }
 
 fn encode_configs(configs: &[(&str, &str)]) -> Vec<u8> {
-    let mut out = Writer::versioned(VERSION);
+    let mut out = RowWriter::versioned(VERSION);
     out.count(configs.len());
     for (key, value) in configs {
         out.text(key).text(value);
@@ -99,7 +99,7 @@ fn encode_configs(configs: &[(&str, &str)]) -> Vec<u8> {
 }
 
 fn decode_configs(row: &[u8]) -> Result<SortedMap<String, String>, DamagedRow> {
-    let mut reader = Reader::versioned(row, VERSION).ok_or(damaged("layout of settings"))?;
+    let mut reader = RowReader::versioned(row, VERSION).ok_or(damaged("layout of settings"))?;
     let mut given = SortedMap::new();
     for _ in 0..reader.count().ok_or(damaged("count of settings"))? {
         let key = reader.text().ok_or(damaged("key of a setting"))?;

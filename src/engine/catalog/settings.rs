@@ -30,7 +30,7 @@ pub struct TopicSettings {
 
 /// A topic's `cleanup.policy`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Cleanup {
+pub enum CleanupPolicy {
     /// Whole segments are deleted by age and size.
     Delete,
     /// Only the latest record of each key must be kept.
@@ -40,7 +40,7 @@ pub enum Cleanup {
     Never,
 }
 
-impl Cleanup {
+impl CleanupPolicy {
     pub fn deletes(self) -> bool {
         matches!(self, Self::Delete | Self::CompactAndDelete)
     }
@@ -53,7 +53,7 @@ impl Cleanup {
 /// The effective configs of a partition's log. The fields are named after the topic configs in `keys.rs`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LogSettings {
-    pub cleanup: Cleanup,
+    pub cleanup: CleanupPolicy,
     /// `None` means no limit.
     pub retention_ms: Option<i64>,
     /// `None` means no limit.
@@ -204,14 +204,14 @@ impl TopicSettings {
     }
 
     /// The effective `cleanup.policy`, at a small part of the cost of all settings.
-    pub fn cleanup(&self, levels: &BrokerLevels) -> Cleanup {
+    pub fn cleanup(&self, levels: &BrokerLevels) -> CleanupPolicy {
         let items = list_items(&self.text("cleanup.policy", levels));
         let has = |policy: &str| items.iter().any(|item| item == policy);
         match (has("compact"), has("delete")) {
-            (true, true) => Cleanup::CompactAndDelete,
-            (true, false) => Cleanup::Compact,
-            (false, true) => Cleanup::Delete,
-            (false, false) => Cleanup::Never,
+            (true, true) => CleanupPolicy::CompactAndDelete,
+            (true, false) => CleanupPolicy::Compact,
+            (false, true) => CleanupPolicy::Delete,
+            (false, false) => CleanupPolicy::Never,
         }
     }
 

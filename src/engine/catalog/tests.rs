@@ -1,13 +1,13 @@
 use super::*;
 
-pub(super) fn defaults() -> Defaults {
-    Defaults {
+pub(super) fn defaults() -> TopicDefaults {
+    TopicDefaults {
         has_history: true,
         partitions: 3,
         node_id: 1,
-        replication: Replication::Refuse,
+        replication: ReplicationPolicy::Refuse,
         levels: BrokerLevels::default(),
-        case: Case::Distinguished,
+        case: NameCase::Distinguished,
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::catalog::{Replicas, TopicSettings, names};
+use crate::catalog::{TopicReplicas, TopicSettings, names};
 use crate::{PartitionId, TopicId, TopicName, history};
 
 /// A topic. One that is deleted and created again gets a new topic id and new partition ids.
@@ -20,7 +20,7 @@ pub struct Topic {
     /// incarnation is below it, so it is stored only for a cluster's followers, with the replicas.
     pub raised_epoch: Option<i32>,
     /// `None` if a single node or an earlier release has created it.
-    pub replicas: Option<Arc<Replicas>>,
+    pub replicas: Option<Arc<TopicReplicas>>,
 }
 
 impl Topic {

@@ -6,7 +6,9 @@ use std::ops::RangeInclusive;
 use regex_lite::{Regex, RegexBuilder};
 
 use super::{ClientInstance, DEFAULT_INTERVAL_MS};
-use crate::catalog::{AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym};
+use crate::catalog::{
+    AlterOp, CatalogError, ConfigAlteration, ConfigEntry, ConfigSource, ConfigSynonym, ConfigType, ConfigValue,
+};
 use crate::{Refusal, SortedMap, SortedSet};
 
 const INTERVAL: &str = "interval.ms";
@@ -40,21 +42,21 @@ const SELECTORS: [Selector; 6] = [
 
 /// A valid subscription.
 #[derive(Debug, Default)]
-pub struct Subscription {
+pub struct MetricsSubscription {
     configs: SortedMap<String, String>,
     /// The patterns of `match` by selector. Of two patterns for one selector the later counts, as in Kafka.
     patterns: SortedMap<&'static str, Regex>,
 }
 
-impl PartialEq for Subscription {
+impl PartialEq for MetricsSubscription {
     fn eq(&self, other: &Self) -> bool {
         self.configs == other.configs
     }
 }
 
-impl Eq for Subscription {}
+impl Eq for MetricsSubscription {}
 
-impl Subscription {
+impl MetricsSubscription {
     /// Validates a complete set of configs.
     pub fn of(configs: SortedMap<String, String>) -> Result<Self, CatalogError> {
         let mut patterns = SortedMap::new();
@@ -74,9 +76,9 @@ impl Subscription {
     }
 
     /// Applies all changes or none.
-    pub fn altered(&self, changes: Vec<Alteration>) -> Result<Self, CatalogError> {
+    pub fn altered(&self, changes: Vec<ConfigAlteration>) -> Result<Self, CatalogError> {
         let mut configs = self.configs.clone();
-        for Alteration { key, op } in changes {
+        for ConfigAlteration { key, op } in changes {
             let before = configs.remove(&key).unwrap_or_default();
             let value = match op {
                 AlterOp::Delete => continue,
@@ -114,7 +116,7 @@ impl Subscription {
             };
             let is_set = self.configs.contains_key(name);
             let source = if is_set { ConfigSource::ClientMetrics } else { ConfigSource::Default };
-            let synonym = is_set.then(|| Synonym { name: name.to_owned(), value: value.clone(), source });
+            let synonym = is_set.then(|| ConfigSynonym { name: name.to_owned(), value: value.clone(), source });
             ConfigEntry {
                 name: name.to_owned(),
                 value: ConfigValue::Text(value),

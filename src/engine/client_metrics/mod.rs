@@ -1,6 +1,6 @@
 //! The metrics that clients push about themselves (KIP-714).
 //!
-//! [`Subscriptions`] is what operators have asked for, and part of the published access snapshot. `config` validates one
+//! [`MetricsSubscriptions`] is what operators have asked for, and part of the published access snapshot. `config` validates one
 //! subscription, and `reports` keeps the last push of each client.
 
 mod config;
@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use crate::{SortedMap, SortedSet};
 
-pub use config::Subscription;
-pub use reports::{Report, Reports};
+pub use config::MetricsSubscription;
+pub use reports::{MetricsReport, MetricsReports};
 
 /// The most subscriptions. Each request of a client is compared with all of them.
 pub(crate) const MAX_SUBSCRIPTIONS: usize = 64;
@@ -39,7 +39,7 @@ pub struct ClientInstance {
 
 /// What all matching subscriptions together ask of one client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Requested {
+pub struct RequestedMetrics {
     /// A checksum of the rest. It needs no state, so it stays valid across a restart.
     pub subscription_id: i32,
     /// Prefixes of metric names. The client pushes nothing if there are none.
@@ -49,9 +49,9 @@ pub struct Requested {
 
 /// A snapshot of all subscriptions by name. Every subscription in it has at least one config.
 #[derive(Debug, Clone, Default)]
-pub struct Subscriptions(SortedMap<String, Arc<Subscription>>);
+pub struct MetricsSubscriptions(SortedMap<String, Arc<MetricsSubscription>>);
 
-impl Subscriptions {
+impl MetricsSubscriptions {
     pub fn names(&self) -> impl ExactSizeIterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
@@ -61,11 +61,11 @@ impl Subscriptions {
     }
 
     /// Returns a subscription. An unknown name has the defaults.
-    pub fn get(&self, name: &str) -> Arc<Subscription> {
+    pub fn get(&self, name: &str) -> Arc<MetricsSubscription> {
         self.0.get(name).cloned().unwrap_or_default()
     }
 
-    pub fn requested(&self, client: &ClientInstance) -> Requested {
+    pub fn requested(&self, client: &ClientInstance) -> RequestedMetrics {
         let mut metrics = SortedSet::new();
         let mut interval_ms = DEFAULT_INTERVAL_MS;
         for subscription in self.0.values().filter(|subscription| subscription.matches(client)) {
@@ -77,10 +77,10 @@ impl Subscriptions {
         }
         let subscription_id =
             crc32c::crc32c(format!("{} {interval_ms} {metrics:?}", client.id).as_bytes()).cast_signed();
-        Requested { subscription_id, metrics: metrics.into_iter().map(str::to_owned).collect(), interval_ms }
+        RequestedMetrics { subscription_id, metrics: metrics.into_iter().map(str::to_owned).collect(), interval_ms }
     }
 
-    pub(super) fn set(&mut self, name: String, subscription: Arc<Subscription>) {
+    pub(super) fn set(&mut self, name: String, subscription: Arc<MetricsSubscription>) {
         if subscription.is_empty() {
             self.0.remove(&name);
         } else {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{ClientInstance, Requested};
+use super::{ClientInstance, RequestedMetrics};
 use crate::access::Principal;
 use crate::{Now, Refusal, SortedMap};
 
@@ -14,7 +14,7 @@ const MIN_KEPT_MS: i64 = 60_000;
 
 /// One accepted push.
 #[derive(Debug)]
-pub struct Report {
+pub struct MetricsReport {
     pub client: ClientInstance,
     pub principal: Principal,
     pub subscription_id: i32,
@@ -27,7 +27,7 @@ pub struct Report {
     pub data_points: usize,
 }
 
-impl Report {
+impl MetricsReport {
     fn age_ms(&self, now: Now) -> i64 {
         now.mono_ms.saturating_sub(self.received.mono_ms)
     }
@@ -39,9 +39,9 @@ impl Report {
 
 /// The reports by client instance id. At a limit the oldest make room, and their clients return with their next push.
 #[derive(Debug, Default)]
-pub struct Reports(SortedMap<String, Arc<Report>>);
+pub struct MetricsReports(SortedMap<String, Arc<MetricsReport>>);
 
-impl Reports {
+impl MetricsReports {
     /// Checks a push against the client's previous one.
     ///
     /// Half an interval must lie between two pushes. Clients spread their first push over 0.5 to 1.5 intervals, and they
@@ -50,7 +50,7 @@ impl Reports {
         &self,
         id: &str,
         principal: &Principal,
-        requested: &Requested,
+        requested: &RequestedMetrics,
         is_terminating: bool,
         now: Now,
     ) -> Result<(), Refusal> {
@@ -65,7 +65,7 @@ impl Reports {
         Ok(())
     }
 
-    pub fn insert(&mut self, report: Report) {
+    pub fn insert(&mut self, report: MetricsReport) {
         self.expire(report.received);
         self.0.remove(&report.client.id);
         let mut bytes = self.0.values().fold(report.payload.len(), |sum, kept| sum.saturating_add(kept.payload.len()));
@@ -79,7 +79,7 @@ impl Reports {
     }
 
     /// Drops the reports that are too old, and returns the rest.
-    pub fn current(&mut self, now: Now) -> Vec<Arc<Report>> {
+    pub fn current(&mut self, now: Now) -> Vec<Arc<MetricsReport>> {
         self.expire(now);
         self.0.values().cloned().collect()
     }

@@ -3,7 +3,7 @@ use super::*;
 use crate::Now;
 use crate::Refusal::{self, InvalidConfig, InvalidRequest, PolicyViolation, ThrottlingQuotaExceeded};
 use crate::access::Principal;
-use crate::catalog::Change;
+use crate::catalog::ConfigChange;
 use crate::coordinator::CoordinatorState;
 
 const SET: i8 = 0;
@@ -13,7 +13,7 @@ const SUBTRACT: i8 = 3;
 
 fn alter(state: &mut CoordinatorState, name: &str, keys: &[(&str, i8, &str)]) -> Result<(), Refusal> {
     let keys = keys.iter().map(|(key, op, value)| ((*key).to_owned(), *op, Some((*value).to_owned())));
-    state.alter_subscription(name, &Change::Keys(keys.collect()), false).map_err(|refused| refused.refusal)
+    state.alter_subscription(name, &ConfigChange::Keys(keys.collect()), false).map_err(|refused| refused.refusal)
 }
 
 /// Each row changes a subscription that has `metrics=a,b`.
@@ -94,8 +94,8 @@ fn at(mono_ms: i64) -> Now {
     Now { mono_ms, wall_ms: 0 }
 }
 
-fn report(id: usize, bytes: usize, mono_ms: i64) -> Report {
-    Report {
+fn report(id: usize, bytes: usize, mono_ms: i64) -> MetricsReport {
+    MetricsReport {
         client: ClientInstance { id: id.to_string(), ..ClientInstance::default() },
         principal: Principal::user("a"),
         subscription_id: 1,
@@ -119,9 +119,9 @@ fn pushes_are_checked_against_the_previous_one() {
         ("another principal", false, "b", 1, false, 90_000, Err(InvalidRequest)),
         ("after the report has expired", true, "b", 1, false, 90_001, Ok(())),
     ] {
-        let mut reports = Reports::default();
-        reports.insert(Report { is_terminating: was_terminating, ..report(7, 0, 0) });
-        let requested = Requested { subscription_id, metrics: SortedSet::new(), interval_ms: 30_000 };
+        let mut reports = MetricsReports::default();
+        reports.insert(MetricsReport { is_terminating: was_terminating, ..report(7, 0, 0) });
+        let requested = RequestedMetrics { subscription_id, metrics: SortedSet::new(), interval_ms: 30_000 };
         assert_eq!(
             reports.admit("7", &Principal::user(user), &requested, is_terminating, at(now_ms)),
             expected,
@@ -133,7 +133,7 @@ fn pushes_are_checked_against_the_previous_one() {
 #[test]
 fn reports_are_bounded_in_number_bytes_and_age() {
     for (bytes, fitting) in [(1, MAX_CLIENTS), (MAX_PUSH_BYTES, MAX_BYTES / MAX_PUSH_BYTES)] {
-        let mut reports = Reports::default();
+        let mut reports = MetricsReports::default();
         (0..fitting + 2).for_each(|id| reports.insert(report(id, bytes, id.try_into().unwrap())));
         reports.insert(report(5, bytes, 5_000));
         let ids: SortedSet<usize> =

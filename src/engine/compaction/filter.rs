@@ -3,10 +3,10 @@
 //! A record is gone only when its segment is swapped, which a backup can delay for any time. A tombstone or a marker
 //! therefore gets its delete horizon from a later pass than the one that removes the records before it (T-552).
 
-use super::{KeyMap, Superseded};
-use crate::batch::recompress::Recompressed;
-use crate::batch::thin::{Survivors, each_record, header_only, thin};
-use crate::batch::{Header, RecordsError};
+use super::{KeyMap, SupersededRecords};
+use crate::batch::recompress::RecompressedBatch;
+use crate::batch::thin::{KeptRecords, each_record, header_only, thin};
+use crate::batch::{BatchHeader, RecordsError};
 use crate::known_bugs::{Bug, is_in};
 use crate::{Epoch, Offset, SortedMap};
 
@@ -27,7 +27,7 @@ pub struct FilterRules {
     /// The latest offset of each key among the dirty records below `map_end`, without aborted ones (T-551).
     pub map: KeyMap,
     /// What takes the place of `map` if that is too small.
-    pub superseded: Superseded,
+    pub superseded: SupersededRecords,
     pub map_end: Offset,
     /// The offset up to which earlier passes have compacted the log.
     pub clean_end: Offset,
@@ -43,7 +43,7 @@ pub struct FilterRules {
 /// What the log says about a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "the two facts are independent")]
-pub struct Place {
+pub struct BatchContext {
     /// Whether a transaction index lists the batch's transaction as aborted.
     pub is_aborted: bool,
     /// Whether the batch is the last of the segment that is being written. It always stays, at least as a header. Each
@@ -54,7 +54,7 @@ pub struct Place {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Fate {
+pub enum BatchFate {
     Kept,
     Rewritten(Vec<u8>),
     Dropped,
@@ -84,22 +84,23 @@ impl RecordFilter {
     pub fn apply(
         &mut self,
         batch: &[u8],
-        header: &Header,
-        place: Place,
+        header: &BatchHeader,
+        place: BatchContext,
         rules: &FilterRules,
-    ) -> Result<Fate, FilterError> {
+    ) -> Result<BatchFate, FilterError> {
         if header.is_control() {
             return self.marker(batch, header, place, rules);
         }
         let is_last_write = rules.producers.get(&header.producer_id) == Some(&LastWrite::Batch(header.last_offset()));
-        let fate = match if place.is_aborted { Fate::Dropped } else { self.records(batch, header, place, rules)? } {
-            Fate::Dropped if !place.ends_segment && !is_last_write => Fate::Dropped,
-            Fate::Dropped if header.count == 0 => Fate::Kept,
-            Fate::Dropped => Fate::Rewritten(header_only(batch, header)),
-            fate @ (Fate::Kept | Fate::Rewritten(_)) => fate,
+        let fate = match if place.is_aborted { BatchFate::Dropped } else { self.records(batch, header, place, rules)? }
+        {
+            BatchFate::Dropped if !place.ends_segment && !is_last_write => BatchFate::Dropped,
+            BatchFate::Dropped if header.count == 0 => BatchFate::Kept,
+            BatchFate::Dropped => BatchFate::Rewritten(header_only(batch, header)),
+            fate @ (BatchFate::Kept | BatchFate::Rewritten(_)) => fate,
         };
         if header.is_transactional() {
-            *self.unended.entry(header.producer_id).or_default() |= fate != Fate::Dropped;
+            *self.unended.entry(header.producer_id).or_default() |= fate != BatchFate::Dropped;
         }
         Ok(fate)
     }
@@ -108,12 +109,12 @@ impl RecordFilter {
     fn records(
         &mut self,
         batch: &[u8],
-        header: &Header,
-        place: Place,
+        header: &BatchHeader,
+        place: BatchContext,
         rules: &FilterRules,
-    ) -> Result<Fate, FilterError> {
+    ) -> Result<BatchFate, FilterError> {
         let has_expired = header.has_delete_horizon() && header.base_timestamp <= rules.now_ms;
-        let mut survivors = Survivors::default();
+        let mut survivors = KeptRecords::default();
         let mut has_tombstone = false;
         let mut numbers = place.first_record.into_iter().flat_map(|first| first..);
         each_record(batch, header, |record| {
@@ -135,8 +136,8 @@ impl RecordFilter {
             self.follow_up(rules);
         }
         match survivors.count() {
-            0 => Ok(Fate::Dropped),
-            count if count == header.count && horizon_ms.is_none() => Ok(Fate::Kept),
+            0 => Ok(BatchFate::Dropped),
+            count if count == header.count && horizon_ms.is_none() => Ok(BatchFate::Kept),
             _ => rewritten(batch, header, &survivors, horizon_ms),
         }
     }
@@ -145,35 +146,35 @@ impl RecordFilter {
     fn marker(
         &mut self,
         batch: &[u8],
-        header: &Header,
-        place: Place,
+        header: &BatchHeader,
+        place: BatchContext,
         rules: &FilterRules,
-    ) -> Result<Fate, FilterError> {
+    ) -> Result<BatchFate, FilterError> {
         let is_last_write = rules.producers.get(&header.producer_id) == Some(&LastWrite::Marker(header.producer_epoch));
         if let Some(has_batches) = self.unended.remove(&header.producer_id) {
             if !has_batches {
                 self.follow_up(rules);
             }
-            return Ok(Fate::Kept);
+            return Ok(BatchFate::Kept);
         }
         if header.has_delete_horizon() && header.base_timestamp <= rules.now_ms {
             if place.ends_segment || is_last_write {
-                return Ok(Fate::Kept);
+                return Ok(BatchFate::Kept);
             }
             // A crash can leave the old transaction index beside the new segment. An entry without its marker would
             // hide the producer's later transactions, so the entry goes one pass earlier.
             if !place.is_aborted {
-                return Ok(Fate::Dropped);
+                return Ok(BatchFate::Dropped);
             }
         }
-        let Some(horizon_ms) = self.schedule(header, rules) else { return Ok(Fate::Kept) };
-        let mut survivors = Survivors::default();
+        let Some(horizon_ms) = self.schedule(header, rules) else { return Ok(BatchFate::Kept) };
+        let mut survivors = KeptRecords::default();
         each_record(batch, header, |record| survivors.push(record, true)).map_err(FilterError::Records)?;
         rewritten(batch, header, &survivors, Some(horizon_ms))
     }
 
     /// Notes when the batch expires. Returns its delete horizon if it has none yet.
-    fn schedule(&mut self, header: &Header, rules: &FilterRules) -> Option<i64> {
+    fn schedule(&mut self, header: &BatchHeader, rules: &FilterRules) -> Option<i64> {
         let new = (!header.has_delete_horizon()).then(|| rules.now_ms.saturating_add(rules.delete_retention_ms));
         self.due_at(new.unwrap_or(header.base_timestamp));
         new
@@ -190,13 +191,13 @@ impl RecordFilter {
 
 fn rewritten(
     batch: &[u8],
-    header: &Header,
-    survivors: &Survivors,
+    header: &BatchHeader,
+    survivors: &KeptRecords,
     horizon_ms: Option<i64>,
-) -> Result<Fate, FilterError> {
+) -> Result<BatchFate, FilterError> {
     let max_bytes = batch.len().saturating_mul(2).saturating_add(MAX_GROWTH_BYTES);
     match thin(batch, header, survivors, horizon_ms, max_bytes).map_err(FilterError::Records)? {
-        Recompressed::Batch(bytes) => Ok(Fate::Rewritten(bytes)),
-        Recompressed::TooLarge => Err(FilterError::TooLarge),
+        RecompressedBatch::Batch(bytes) => Ok(BatchFate::Rewritten(bytes)),
+        RecompressedBatch::TooLarge => Err(FilterError::TooLarge),
     }
 }

@@ -2,21 +2,21 @@
 //!
 //! A *pass* first reads the *dirty* records, which no earlier pass has covered, into a [`KeyMap`]. It then sends every
 //! batch from the start of the log through a [`RecordFilter`]. If the map fills up, the pass sorts the keys on disk instead, and
-//! notes which records are [`Superseded`].
+//! notes which records are [`SupersededRecords`].
 
 mod filter;
 mod key_map;
 mod progress;
 mod superseded;
 
-pub use filter::{Fate, FilterError, FilterRules, LastWrite, Place, RecordFilter};
+pub use filter::{BatchContext, BatchFate, FilterError, FilterRules, LastWrite, RecordFilter};
 pub use key_map::KeyMap;
-pub use progress::Progress;
-pub use superseded::Superseded;
+pub use progress::CompactionProgress;
+pub use superseded::SupersededRecords;
 
 use crate::Offset;
 use crate::catalog::LogSettings;
-use crate::log::{Retention, SegmentSpan};
+use crate::log::{RetentionLimits, SegmentSpan};
 
 /// Some clients hold a record's distance from its delete horizon in 64 bits of nanoseconds, which end at 292 years.
 const MAX_DELETE_RETENTION_MS: i64 = 200 * 365 * 86_400_000;
@@ -30,7 +30,7 @@ const FOLLOW_UP_DIVISOR: i64 = 10;
 
 /// The topic configs that control compaction.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Compaction {
+pub struct CompactionConfig {
     pub min_dirty_ratio: f64,
     pub min_lag_ms: i64,
     /// `None` means no limit.
@@ -61,7 +61,7 @@ pub trait SegmentTimes {
 /// What compaction has to do in a log.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 #[expect(clippy::struct_excessive_bools, reason = "a pass and a roll are due independently")]
-pub struct Need {
+pub struct CompactionNeed {
     /// The segment boundary below which a pass may work (T-550).
     pub end: Offset,
     /// The offset up to which earlier passes have compacted the log. No aborted record is left below it.
@@ -75,10 +75,10 @@ pub struct Need {
     pub wants_roll: bool,
 }
 
-impl Compaction {
+impl CompactionConfig {
     /// Returns `None` if `cleanup.policy` lacks `compact`.
     pub fn of(settings: &LogSettings) -> Option<Self> {
-        let age_ms = Retention::of(settings).and_then(|retention| retention.age_ms);
+        let age_ms = RetentionLimits::of(settings).and_then(|retention| retention.age_ms);
         let delete_retention_ms = settings.delete_retention_ms.min(MAX_DELETE_RETENTION_MS);
         settings.cleanup.compacts().then(|| Self {
             min_dirty_ratio: settings.min_cleanable_dirty_ratio,
@@ -97,16 +97,16 @@ impl Compaction {
         &self,
         segments: &[SegmentSpan],
         times: &T,
-        progress: &Progress,
+        progress: &CompactionProgress,
         stable: Offset,
         now_ms: i64,
-    ) -> Result<Need, T::Error> {
-        let Some((active, sealed)) = segments.split_last() else { return Ok(Need::default()) };
+    ) -> Result<CompactionNeed, T::Error> {
+        let Some((active, sealed)) = segments.split_last() else { return Ok(CompactionNeed::default()) };
         let is_overdue = |at: usize| match self.max_lag_ms {
             Some(lag_ms) => times.first_ms(at).map(|first_ms| now_ms.saturating_sub(first_ms) > lag_ms),
             None => Ok(false),
         };
-        let mut need = Need { clean_end: progress.clean_end, ..Need::default() };
+        let mut need = CompactionNeed { clean_end: progress.clean_end, ..CompactionNeed::default() };
         let mut all_bytes = 0_u64;
         let mut is_late = false;
         for (at, segment) in sealed.iter().enumerate().take_while(|(_, segment)| segment.end <= stable) {

@@ -4,7 +4,7 @@ use crate::Offset;
 
 /// The default describes a log that was never compacted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Progress {
+pub struct CompactionProgress {
     /// Offsets may be missing between the batches of a segment that begins below this offset, and nowhere else.
     pub gaps_end: Offset,
     /// The log is compacted up to this offset: each key occurs at most once below it. Later records are dirty.
@@ -16,7 +16,7 @@ pub struct Progress {
     pub horizon_ms: Option<i64>,
 }
 
-impl Progress {
+impl CompactionProgress {
     /// Returns a version, the fields, and a checksum of those two lines. A wrong `clean_end` could let a record outlive
     /// its tombstone.
     pub fn to_text(&self) -> String {

@@ -4,12 +4,12 @@ const WORD_BITS: i64 = u64::BITS as i64;
 
 /// One bit for each record. Records are numbered from 0, because the offsets of an old log are sparse.
 #[derive(Debug, Default)]
-pub struct Superseded {
+pub struct SupersededRecords {
     words: Vec<u64>,
     max_words: usize,
 }
 
-impl Superseded {
+impl SupersededRecords {
     pub fn new(max_bytes: usize) -> Self {
         let max_words = max_bytes / 8;
         Self { words: Vec::with_capacity(max_words), max_words }

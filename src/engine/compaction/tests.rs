@@ -1,11 +1,11 @@
 use std::convert::Infallible;
 
 use super::*;
-use crate::batch::Header;
-use crate::batch::samples::{Entry, assemble, encode, header};
+use crate::batch::BatchHeader;
+use crate::batch::samples::{SampleRecord, assemble, encode, header};
 use crate::batch::thin::{KeyId, each_record};
 
-const DEFAULTS: Compaction = Compaction {
+const DEFAULTS: CompactionConfig = CompactionConfig {
     min_dirty_ratio: 0.5,
     min_lag_ms: 0,
     max_lag_ms: None,
@@ -39,16 +39,23 @@ impl SegmentTimes for Times {
 fn a_log_is_due_by_its_settings() {
     let segments =
         [(0, 10), (10, 20), (20, 30), (30, 40), (40, 45)].map(|(base, end)| SegmentSpan { base, end, bytes: 100 });
-    let clean = |clean_end| Progress { clean_end, goal_end: clean_end, ..Progress::default() };
-    let lags = |min_lag_ms, max_lag_ms| Compaction { min_lag_ms, max_lag_ms, ..DEFAULTS };
-    let expiring = |horizon_ms| Progress { horizon_ms: Some(horizon_ms), ..clean(40) };
+    let clean = |clean_end| CompactionProgress { clean_end, goal_end: clean_end, ..CompactionProgress::default() };
+    let lags = |min_lag_ms, max_lag_ms| CompactionConfig { min_lag_ms, max_lag_ms, ..DEFAULTS };
+    let expiring = |horizon_ms| CompactionProgress { horizon_ms: Some(horizon_ms), ..clean(40) };
     for (rule, settings, progress, stable, now_ms, wanted) in [
         ("T-550: not the active segment", DEFAULTS, clean(0), 45, 500, (40, true, false)),
         ("T-550: not an open transaction", DEFAULTS, clean(0), 29, 500, (20, true, false)),
         ("nothing is stable", DEFAULTS, clean(0), 9, 500, (0, false, false)),
         ("the ratio is reached", DEFAULTS, clean(20), 45, 500, (40, true, false)),
         ("it is not", DEFAULTS, clean(30), 45, 500, (40, false, false)),
-        ("a pass was cut short", DEFAULTS, Progress { goal_end: 40, ..clean(35) }, 45, 500, (40, true, false)),
+        (
+            "a pass was cut short",
+            DEFAULTS,
+            CompactionProgress { goal_end: 40, ..clean(35) },
+            45,
+            500,
+            (40, true, false),
+        ),
         ("T-550: min.compaction.lag.ms", lags(250, None), clean(0), 45, 500, (30, true, false)),
         ("one millisecond more", lags(251, None), clean(0), 45, 500, (20, true, false)),
         ("max.compaction.lag.ms", lags(0, Some(200)), clean(30), 45, 500, (40, false, false)),
@@ -57,8 +64,15 @@ fn a_log_is_due_by_its_settings() {
         ("segment.ms", DEFAULTS, clean(40), 45, 1450, (40, false, false)),
         ("it has passed without an append", DEFAULTS, clean(40), 45, 1451, (40, false, true)),
         ("T-552: a delete horizon", DEFAULTS, expiring(501), 45, 500, (40, false, false)),
-        ("T-556: a tombstone is last", DEFAULTS, Progress { goal_end: 41, ..clean(40) }, 40, 500, (40, false, false)),
-        ("it is no longer", DEFAULTS, Progress { goal_end: 41, ..clean(40) }, 41, 500, (40, true, false)),
+        (
+            "T-556: a tombstone is last",
+            DEFAULTS,
+            CompactionProgress { goal_end: 41, ..clean(40) },
+            40,
+            500,
+            (40, false, false),
+        ),
+        ("it is no longer", DEFAULTS, CompactionProgress { goal_end: 41, ..clean(40) }, 41, 500, (40, true, false)),
         ("it is reached", DEFAULTS, expiring(500), 45, 500, (40, true, false)),
     ] {
         let Ok(need) = settings.need(&segments, &Times, &progress, stable, now_ms);
@@ -67,9 +81,9 @@ fn a_log_is_due_by_its_settings() {
 }
 
 fn id_of(key: Vec<u8>) -> KeyId {
-    let batch = assemble(&header(1), &encode(&[Entry { key: Some(key), ..Entry::default() }]));
+    let batch = assemble(&header(1), &encode(&[SampleRecord { key: Some(key), ..SampleRecord::default() }]));
     let mut id = None;
-    each_record(&batch, &Header::read(&batch).unwrap(), |record| id = record.key).unwrap();
+    each_record(&batch, &BatchHeader::read(&batch).unwrap(), |record| id = record.key).unwrap();
     id.unwrap()
 }
 
@@ -89,10 +103,10 @@ fn a_map_stays_within_its_memory_and_confuses_no_keys() {
 #[test]
 fn progress_is_read_back_only_if_it_is_whole() {
     for horizon_ms in [None, Some(1_700_000_000_000)] {
-        let progress = Progress { gaps_end: 30, clean_end: 25, goal_end: 40, horizon_ms };
+        let progress = CompactionProgress { gaps_end: 30, clean_end: 25, goal_end: 40, horizon_ms };
         let text = progress.to_text();
-        assert_eq!(Progress::from_text(&text), Some(progress));
-        assert_eq!(Progress::from_text(&text.replace(" 25 ", " 35 ")), None);
-        assert_eq!(Progress::from_text(text.trim_end()), None);
+        assert_eq!(CompactionProgress::from_text(&text), Some(progress));
+        assert_eq!(CompactionProgress::from_text(&text.replace(" 25 ", " 35 ")), None);
+        assert_eq!(CompactionProgress::from_text(text.trim_end()), None);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::memory::{STATE_IS_FULL, StateKind};
 use super::rows::{RowKey, RowValue};
-use crate::access::{Access, AccessError, Acl, AclFilter, CredentialChange, DeclaredAccess, SaltSecret};
+use crate::access::{AccessError, AccessRules, Acl, AclFilter, CredentialChange, DeclaredAccess, SaltSecret};
 use crate::{Refusal, SortedMap, SortedSet};
 
 /// Comparisons that one DeleteAcls may take beyond one for each ACL.
@@ -15,11 +15,11 @@ const EXTRA_MATCHES: usize = 10_000;
 
 impl CoordinatorState {
     /// Returns ACLs and credentials, including this turn's changes. A change yields a different `Arc`.
-    pub fn access(&self) -> &Arc<Access> {
+    pub fn access(&self) -> &Arc<AccessRules> {
         self.next_access.as_ref().unwrap_or(&self.access)
     }
 
-    pub(super) fn access_mut(&mut self) -> &mut Access {
+    pub(super) fn access_mut(&mut self) -> &mut AccessRules {
         Arc::make_mut(self.next_access.get_or_insert_with(|| Arc::clone(&self.access)))
     }
 
@@ -113,7 +113,7 @@ impl CoordinatorState {
 
 /// Lists each ACL under every filter of a DeleteAcls that matches it (S-875). Returns `None` if there are too many broad
 /// filters. A single filter always passes.
-pub fn select_acls(access: &Access, filters: &[AclFilter]) -> Option<Vec<Vec<Acl>>> {
+pub fn select_acls(access: &AccessRules, filters: &[AclFilter]) -> Option<Vec<Vec<Acl>>> {
     let mut comparisons_left = access.acl_count().saturating_add(EXTRA_COMPARISONS);
     let mut matches_left = access.acl_count().saturating_add(EXTRA_MATCHES);
     let one = |filter: &AclFilter| {

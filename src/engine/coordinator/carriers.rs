@@ -1,9 +1,9 @@
-//! Keeps the [`Carriers`] of each transactional id that a client has used in this run. They go with their id, and are
+//! Keeps the [`CarrierConnections`] of each transactional id that a client has used in this run. They go with their id, and are
 //! part of its memory.
 
 use super::CoordinatorState;
-use crate::txn::Txn;
-use crate::txn::late::{Carrier, Carriers, Kind, Origin};
+use crate::txn::TxnMetadata;
+use crate::txn::late::{CarrierConnection, CarrierConnections, RequestKind, RequestOrigin};
 use crate::{Producer, Refusal, TransactionalId};
 
 impl CoordinatorState {
@@ -15,26 +15,26 @@ impl CoordinatorState {
         &mut self,
         id: &TransactionalId,
         producer: Option<Producer>,
-        kind: Kind,
-        origin: Origin,
+        kind: RequestKind,
+        origin: RequestOrigin,
     ) -> Result<(), Refusal> {
-        let is_current = |txn: &&Txn| producer.is_none_or(|producer| producer == txn.producer);
+        let is_current = |txn: &&TxnMetadata| producer.is_none_or(|producer| producer == txn.producer);
         let Some(txn) = self.txns.get(id).filter(is_current) else { return Ok(()) };
         if let Some(carriers) = self.carriers.get_mut_unstored(id) {
             return carriers.admit(kind, origin, txn.ongoing());
         }
-        let mut carriers = Carriers::default();
+        let mut carriers = CarrierConnections::default();
         let admitted = carriers.admit(kind, origin, txn.ongoing());
         self.carriers.put(id.clone(), carriers);
         admitted
     }
 
     /// Records where a successful InitProducerId has come from.
-    pub fn record_origin(&mut self, id: &TransactionalId, origin: Origin) {
-        self.carriers.put(id.clone(), Carriers::of_new_producer(origin));
+    pub fn record_origin(&mut self, id: &TransactionalId, origin: RequestOrigin) {
+        self.carriers.put(id.clone(), CarrierConnections::of_new_producer(origin));
     }
 
-    pub fn carrier_of_batches(&self, id: &TransactionalId) -> Carrier {
+    pub fn carrier_of_batches(&self, id: &TransactionalId) -> CarrierConnection {
         self.carriers.get(id).map(|carriers| carriers.batches).unwrap_or_default()
     }
 }

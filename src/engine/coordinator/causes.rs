@@ -1,12 +1,12 @@
 //! Finds the causes of a group's standstill that name a member, a partition or a transactional id, and puts each into
 //! sentences that say what the broker has seen and what it only suspects.
 
-use super::diagnosis::{Cause, Diagnosis, Lag, Lags, MAX_NAMED, SLOW_MS};
+use super::diagnosis::{Diagnosis, DiagnosisCause, MAX_NAMED, PartitionLag, PartitionLags, SLOW_MS};
 use super::groups::AssignmentMode;
 use super::offsets::GroupProgress;
 use super::signs::AbortRun;
 use crate::catalog::Catalog;
-use crate::group::{Awaited, AwaitedMember, MemberWait};
+use crate::group::{AwaitedMember, GroupWait, MemberWait};
 use crate::{PartitionId, SortedMap, SortedSet};
 
 /// A sentence names at most this many partitions.
@@ -17,13 +17,13 @@ const FEW_OFFSETS: i64 = 16;
 /// A group with what is known of its partitions.
 pub(super) struct Evidence<'a> {
     pub(super) group: &'a GroupProgress,
-    pub(super) lags: &'a Lags,
+    pub(super) lags: &'a PartitionLags,
     pub(super) catalog: &'a Catalog,
 }
 
 impl Evidence<'_> {
-    pub(super) fn causes(&self) -> Vec<Cause> {
-        let mut causes: Vec<Cause> = self.aborts().or_else(|| self.retries()).into_iter().collect();
+    pub(super) fn causes(&self) -> Vec<DiagnosisCause> {
+        let mut causes: Vec<DiagnosisCause> = self.aborts().or_else(|| self.retries()).into_iter().collect();
         causes.extend(self.group.signs.waits.iter().take(MAX_NAMED).map(awaited_member));
         let unassigned = self.unassigned_parts(true);
         if !unassigned.is_empty() {
@@ -33,7 +33,7 @@ impl Evidence<'_> {
                 message += " If a static member has changed its subscription, its restart causes no rebalance: remove \
                             that member, and it joins again.";
             }
-            causes.push(Cause::new(Diagnosis::Unassigned, message));
+            causes.push(DiagnosisCause::new(Diagnosis::Unassigned, message));
         }
         if causes.is_empty() {
             causes.extend(self.standstill());
@@ -42,7 +42,7 @@ impl Evidence<'_> {
         causes
     }
 
-    fn aborts(&self) -> Option<Cause> {
+    fn aborts(&self) -> Option<DiagnosisCause> {
         let signs = &self.group.signs;
         if signs.aborts.is_empty() && signs.aborts_of_committer.is_empty() && signs.aborts_of_client.is_none() {
             return None;
@@ -74,10 +74,10 @@ impl Evidence<'_> {
             run.count,
             self.positions(parts.into_iter())
         );
-        Some(Cause::new(Diagnosis::Aborting, message))
+        Some(DiagnosisCause::new(Diagnosis::Aborting, message))
     }
 
-    fn retries(&self) -> Option<Cause> {
+    fn retries(&self) -> Option<DiagnosisCause> {
         let rewinds = &self.group.signs.rewinds;
         let unread =
             || rewinds.values().filter(|it| self.lags.get(&it.part).is_some_and(|lag| lag.readable() > Some(0)));
@@ -90,17 +90,17 @@ impl Evidence<'_> {
              look at its log.",
             self.places(unread().map(|rewind| rewind.part), offset)
         );
-        Some(Cause::new(Diagnosis::Retrying, message))
+        Some(DiagnosisCause::new(Diagnosis::Retrying, message))
     }
 
     /// Returns the partitions that the group has read before and no longer subscribes to, and a remark if records are left there.
-    pub(super) fn former_parts(&self) -> (Vec<PartitionId>, Option<Cause>) {
+    pub(super) fn former_parts(&self) -> (Vec<PartitionId>, Option<DiagnosisCause>) {
         let former = self.unassigned_parts(false);
         let unread: Vec<PartitionId> =
             self.parts_where(|lag| lag.readable() > Some(0)).filter(|part| former.contains(part)).collect();
         let remark = (!unread.is_empty()).then(|| {
             let places = self.places(unread.into_iter(), |_| String::new());
-            Cause::new(
+            DiagnosisCause::new(
                 Diagnosis::Well,
                 format!("The group has a lag in {places}, to which no member subscribes any more."),
             )
@@ -132,7 +132,7 @@ impl Evidence<'_> {
     }
 
     /// Admits that nothing explains why old records are unread.
-    fn standstill(&self) -> Option<Cause> {
+    fn standstill(&self) -> Option<DiagnosisCause> {
         let group = self.group;
         if !group.reads.has_members && !group.commits_without_members() {
             return None;
@@ -154,10 +154,10 @@ impl Evidence<'_> {
         } else {
             return None;
         };
-        Some(Cause::new(Diagnosis::Unknown, message))
+        Some(DiagnosisCause::new(Diagnosis::Unknown, message))
     }
 
-    fn deletions(&self) -> Vec<Cause> {
+    fn deletions(&self) -> Vec<DiagnosisCause> {
         let deleted = |part| self.lags.get(&part).map_or(0, |lag| lag.deleted_offsets);
         let may_be_markers =
             |part: &PartitionId| self.group.signs.with_markers.contains(part) && deleted(*part) <= FEW_OFFSETS;
@@ -182,13 +182,13 @@ impl Evidence<'_> {
                 let message = format!(
                     "Retention or DeleteRecords has deleted offsets before the group had committed them: {places}. {meaning}"
                 );
-                causes.push(Cause::new(diagnosis, message));
+                causes.push(DiagnosisCause::new(diagnosis, message));
             }
         }
         causes
     }
 
-    fn parts_where(&self, applies: fn(&Lag) -> bool) -> impl Iterator<Item = PartitionId> {
+    fn parts_where(&self, applies: fn(&PartitionLag) -> bool) -> impl Iterator<Item = PartitionId> {
         self.lags.iter().filter(move |(_, lag)| applies(lag)).map(|(part, _)| *part)
     }
 
@@ -212,7 +212,7 @@ impl Evidence<'_> {
     }
 }
 
-fn awaited_member(AwaitedMember { instance, client_id, client_host, wait }: &AwaitedMember) -> Cause {
+fn awaited_member(AwaitedMember { instance, client_id, client_host, wait }: &AwaitedMember) -> DiagnosisCause {
     let client = format!("client {client_id:?} at {}", client_host.trim_start_matches('/'));
     let who = match instance {
         Some(instance) => format!("static member {:?} ({client})", instance.as_str()),
@@ -223,20 +223,23 @@ fn awaited_member(AwaitedMember { instance, client_id, client_host, wait }: &Awa
     let away = |sign: String| {
         let message =
             format!("The {who} {sign}. It keeps its partitions for another {left} s, unless it is back before.");
-        Cause { instance_id: instance.as_ref().map(ToString::to_string), ..Cause::new(Diagnosis::Away, message) }
+        DiagnosisCause {
+            instance_id: instance.as_ref().map(ToString::to_string),
+            ..DiagnosisCause::new(Diagnosis::Away, message)
+        }
     };
     let waiting = |step: &str| {
         let message = format!(
             "The rebalance has waited {waited} s for the {who} to {step}, and waits another {left} s. That consumer may be \
              stuck between two polls or in a rebalance listener."
         );
-        Cause::new(Diagnosis::Waiting, message)
+        DiagnosisCause::new(Diagnosis::Waiting, message)
     };
     match awaited {
-        Awaited::Return => away("has stopped, and is away".to_owned()),
-        Awaited::Heartbeat => away(format!("has sent no heartbeat for {waited} s, and seems to be away")),
-        Awaited::Join => waiting("join again"),
-        Awaited::Sync => waiting("ask for its assignment"),
-        Awaited::Revocation => waiting("give up partitions"),
+        GroupWait::Return => away("has stopped, and is away".to_owned()),
+        GroupWait::Heartbeat => away(format!("has sent no heartbeat for {waited} s, and seems to be away")),
+        GroupWait::Join => waiting("join again"),
+        GroupWait::Sync => waiting("ask for its assignment"),
+        GroupWait::Revocation => waiting("give up partitions"),
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
 use crate::access::Principal;
-use crate::history::{Client, FenceCause, Fenced};
+use crate::history::{FenceCause, FencingRecord, HistoryClient};
 use crate::txn::end::EndCause;
 use crate::{Epoch, Now, TransactionalId};
 
@@ -71,7 +71,7 @@ pub(super) struct RecentTakeovers {
     last: Option<(i64, Epoch)>,
 }
 
-impl From<&TxnClient> for Client {
+impl From<&TxnClient> for HistoryClient {
     fn from(TxnClient { client_id, address, user }: &TxnClient) -> Self {
         Self { user: user.clone(), client: client_id.clone(), address: Some(address.clone()), operator: None }
     }
@@ -147,7 +147,7 @@ impl CoordinatorState {
     }
 
     /// Adds the fencing to this turn's commit, unless its id has had too many takeovers lately (T-637).
-    pub fn record_fencing(&mut self, id: &TransactionalId, mut fenced: Fenced, now: Now) {
+    pub fn record_fencing(&mut self, id: &TransactionalId, mut fenced: FencingRecord, now: Now) {
         if fenced.fenced == FenceCause::Takeover {
             let fresh =
                 RecentTakeovers { until_mono_ms: now.mono_ms.saturating_add(TAKEOVER_WINDOW_MS), count: 0, last: None };

@@ -7,7 +7,7 @@ use super::rows::{RowKey, RowValue};
 use crate::group::consumer::{ConsumerDescription, ConsumerGroup, HeartbeatOutcome, HeartbeatRequest, MemberRow};
 use crate::group::epochs::{EpochStep, HeartbeatError, RowChanges, StepContext};
 use crate::group::streams::StreamsGroup;
-use crate::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupSettings, GroupStep, commit_to_unknown};
+use crate::group::{AnyGroup, ClassicGroup, GroupConfig, GroupRow, GroupSettings, GroupStep, commit_to_unknown};
 use crate::known_bugs::{Bug, is_in};
 use crate::{GroupId, MemberClaim, Now, Refusal, SortedMap};
 
@@ -151,7 +151,7 @@ impl CoordinatorState {
                     unused.remove(&id);
                     group
                 }
-                None => AnyGroup::Classic(Group::from_row(row, config, now)),
+                None => AnyGroup::Classic(ClassicGroup::from_row(row, config, now)),
             };
             self.groups.put(id, group);
         }

@@ -8,17 +8,17 @@ use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use super::share_fetches::ShareTurn;
 use crate::catalog::Catalog;
-use crate::group::share::letters::{LetterConfig, NoTopic, Origin};
-use crate::group::share::{DeadRun, Fate, PendingBatch, Window};
+use crate::group::share::letters::{LetterConfig, LetterOrigin, NoTopic};
+use crate::group::share::{DeadRun, GiveUpFate, PendingBatch, ShareWindow};
 use crate::{Producer, Refusal};
 
 const MAX_RUNS: usize = 32;
 
 /// The next letters of one window.
 #[derive(Debug, Clone)]
-pub struct Owed {
+pub struct OwedLetters {
     pub key: OffsetKey,
-    pub origin: Origin,
+    pub origin: LetterOrigin,
     pub config: Option<LetterConfig>,
     pub catalog: Arc<Catalog>,
     /// It must be sent again before `runs`, which include its own.
@@ -40,7 +40,7 @@ pub enum LetterReport {
 
 /// Records that have become done after they were given up.
 #[derive(Debug, Clone)]
-pub struct Buried {
+pub struct BuriedRecords {
     pub runs: Vec<DeadRun>,
     /// `None` if their letters are written.
     pub dropped: Option<NoTopic>,
@@ -57,7 +57,7 @@ impl CoordinatorState {
     }
 
     /// Returns the letters of the first window after `after` that owes any.
-    pub fn next_owed(&self, after: Option<&OffsetKey>) -> Option<Owed> {
+    pub fn next_owed(&self, after: Option<&OffsetKey>) -> Option<OwedLetters> {
         let from = after.cloned().map_or(Bound::Unbounded, Bound::Excluded);
         self.owing.range((from, Bound::Unbounded)).find_map(|key| {
             let window = self.windows.get(key)?;
@@ -68,9 +68,14 @@ impl CoordinatorState {
                 room = room.saturating_sub(end.saturating_sub(run.offsets.start));
                 Some(DeadRun { offsets: run.offsets.start..end, ..run }).filter(|run| !run.offsets.is_empty())
             };
-            Some(Owed {
+            Some(OwedLetters {
                 key: key.clone(),
-                origin: Origin { group: key.group.clone(), topic: topic.name.clone(), topic_id: topic.id, partition },
+                origin: LetterOrigin {
+                    group: key.group.clone(),
+                    topic: topic.name.clone(),
+                    topic_id: topic.id,
+                    partition,
+                },
                 config: self.group_configs(&key.group).dead_letters(),
                 catalog: Arc::clone(self.catalog()),
                 pending_batch: window.pending_batch().cloned(),
@@ -94,13 +99,13 @@ impl CoordinatorState {
             }
             (LetterReport::Arrived(producer), Some(pending_batch)) if pending_batch.producer == *producer => {
                 window.set_pending_batch(None);
-                bury(key, &mut window, Buried { runs: pending_batch.runs, dropped: None }, turn);
+                bury(key, &mut window, BuriedRecords { runs: pending_batch.runs, dropped: None }, turn);
             }
             (LetterReport::Refused(producer), Some(pending_batch)) if pending_batch.producer == *producer => {
                 window.set_pending_batch(None);
             }
             (LetterReport::Undeliverable(runs, why), None) if window.has_dead(runs) => {
-                bury(key, &mut window, Buried { runs: runs.clone(), dropped: Some(why.clone()) }, turn);
+                bury(key, &mut window, BuriedRecords { runs: runs.clone(), dropped: Some(why.clone()) }, turn);
             }
             (_, _) => return Err(Refusal::InvalidRecordState),
         }
@@ -109,18 +114,18 @@ impl CoordinatorState {
     }
 
     /// Drops what a group without a dead-letter topic has given up, in the step that gave it up.
-    pub(super) fn drop_unaddressed(&self, key: &OffsetKey, window: &mut Window, turn: &mut ShareTurn<'_>) {
+    pub(super) fn drop_unaddressed(&self, key: &OffsetKey, window: &mut ShareWindow, turn: &mut ShareTurn<'_>) {
         if window.owes_letters()
             && window.pending_batch().is_none()
             && self.group_configs(&key.group).dead_letters().is_none()
         {
             let runs = window.dead().collect();
-            bury(key, window, Buried { runs, dropped: Some(NoTopic::NotNamed) }, turn);
+            bury(key, window, BuriedRecords { runs, dropped: Some(NoTopic::NotNamed) }, turn);
         }
     }
 }
 
-fn bury(key: &OffsetKey, window: &mut Window, buried: Buried, turn: &mut ShareTurn<'_>) {
-    window.bury(&buried.runs, if buried.dropped.is_some() { Fate::Dropped } else { Fate::Lettered });
+fn bury(key: &OffsetKey, window: &mut ShareWindow, buried: BuriedRecords, turn: &mut ShareTurn<'_>) {
+    window.bury(&buried.runs, if buried.dropped.is_some() { GiveUpFate::Dropped } else { GiveUpFate::Lettered });
     turn.effects.buried.push((key.clone(), buried));
 }

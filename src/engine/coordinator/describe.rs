@@ -4,7 +4,7 @@ use super::CoordinatorState;
 use super::clients::{LastAbort, LastClient};
 use crate::access::{Operation, Permissions, ResourceType};
 use crate::txn::end::MarkerState;
-use crate::txn::{Txn, TxnState};
+use crate::txn::{TxnMetadata, TxnState};
 use crate::{Now, Outcome, PartitionId, Producer, Refusal, TransactionalId};
 
 /// A transactional id's state as Kafka reports it (T-010).
@@ -131,7 +131,7 @@ impl CoordinatorState {
     }
 
     /// Like [`Self::txn`], but with the error code that admin requests use for an unknown id.
-    pub fn txn_for_admin(&self, id: &TransactionalId) -> Result<&Txn, Refusal> {
+    pub fn txn_for_admin(&self, id: &TransactionalId) -> Result<&TxnMetadata, Refusal> {
         self.txns.get(id).ok_or(Refusal::TransactionalIdNotFound)
     }
 
@@ -148,7 +148,7 @@ impl CoordinatorState {
         self.txns.iter().map(|(id, txn)| self.describe(id, txn))
     }
 
-    pub fn kafka_state(&self, id: &TransactionalId, txn: &Txn) -> KafkaTxnState {
+    pub fn kafka_state(&self, id: &TransactionalId, txn: &TxnMetadata) -> KafkaTxnState {
         let completing = self.completing.get(id).is_some();
         match (&txn.state, completing) {
             (TxnState::Empty, _) => KafkaTxnState::Empty,
@@ -160,7 +160,7 @@ impl CoordinatorState {
         }
     }
 
-    fn describe(&self, id: &TransactionalId, txn: &Txn) -> TxnDescription {
+    fn describe(&self, id: &TransactionalId, txn: &TxnMetadata) -> TxnDescription {
         let (started_wall_ms, parts, groups) = match &txn.state {
             TxnState::Empty => (-1, Vec::new(), Vec::new()),
             TxnState::Ongoing(ongoing) => (

@@ -11,7 +11,7 @@ use super::groups::AssignmentMode;
 use super::offsets::GroupProgress;
 use crate::access::{Operation, Permissions, ResourceType};
 use crate::catalog::Catalog;
-use crate::fields::{Reader, Writer};
+use crate::fields::{RowReader, RowWriter};
 use crate::group::share::letters::REDRIVE_SUFFIX;
 use crate::{PartitionId, SortedMap, SortedSet, TopicName};
 
@@ -55,14 +55,14 @@ pub enum Diagnosis {
 
 /// A finding about a group. One whose diagnosis is [`Diagnosis::Well`] is only a remark.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Cause {
+pub struct DiagnosisCause {
     pub diagnosis: Diagnosis,
     pub message: String,
     /// The static member that is away.
     pub instance_id: Option<String>,
 }
 
-impl Cause {
+impl DiagnosisCause {
     pub(super) fn new(diagnosis: Diagnosis, message: String) -> Self {
         Self { diagnosis, message, instance_id: None }
     }
@@ -98,7 +98,7 @@ impl fmt::Display for Diagnosis {
 
 /// Unknown values are `None`.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
-pub struct Lag {
+pub struct PartitionLag {
     pub lag_stable: Option<u64>,
     pub lag_high_watermark: Option<u64>,
     /// `lag_stable` without markers and aborted records.
@@ -113,7 +113,7 @@ pub struct Lag {
     pub deleted_offsets: i64,
 }
 
-impl Lag {
+impl PartitionLag {
     pub(super) fn readable(&self) -> Option<u64> {
         self.left_records.or(self.lag_stable)
     }
@@ -124,7 +124,7 @@ impl Lag {
     }
 }
 
-pub type Lags = SortedMap<PartitionId, Lag>;
+pub type PartitionLags = SortedMap<PartitionId, PartitionLag>;
 
 /// An open transaction that carries offsets of a group. No consumer can start on their partitions until it ends (T-821).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -195,7 +195,7 @@ impl GroupProgress {
         self.reads.assigned == AssignmentMode::ByMember && !self.reads.has_members && !self.signs.moving.is_empty()
     }
 
-    pub fn diagnose(&self, all_lags: &Lags, catalog: &Catalog) -> GroupStatus {
+    pub fn diagnose(&self, all_lags: &PartitionLags, catalog: &Catalog) -> GroupStatus {
         let (former, remark) = Evidence { group: self, lags: all_lags, catalog }.former_parts();
         let mut lags = Cow::Borrowed(all_lags);
         for part in &former {
@@ -205,7 +205,7 @@ impl GroupProgress {
         let is_redrive = !self.reads.has_members && self.id.as_str().ends_with(REDRIVE_SUFFIX);
         let mut causes = if is_redrive { Vec::new() } else { Evidence { group: self, lags, catalog }.causes() };
         let held_by = self.held_by();
-        let any = |applies: fn(&Lag) -> bool| lags.values().any(applies);
+        let any = |applies: fn(&PartitionLag) -> bool| lags.values().any(applies);
         let first_of =
             |kinds: &[Diagnosis]| kinds.iter().copied().find(|kind| causes.iter().any(|it| it.diagnosis == *kind));
         let is_running = self.reads.has_members || self.commits_without_members();
@@ -243,12 +243,12 @@ impl GroupProgress {
     }
 
     /// Returns the partitions in which records wait, and in which the group should therefore make progress now.
-    pub fn due_parts(&self, lags: &Lags, diagnosis: Diagnosis, catalog: &Catalog) -> SortedSet<PartitionId> {
+    pub fn due_parts(&self, lags: &PartitionLags, diagnosis: Diagnosis, catalog: &Catalog) -> SortedSet<PartitionId> {
         // A program that fails may restart again and again, and may never have committed.
         let fails = [Diagnosis::Aborting, Diagnosis::Retrying].contains(&diagnosis);
         // In a replay, a consumer may work through one partition for long while the others wait their turn.
         // Old timestamps alone are no replay, since a topic of events can always have them.
-        let is_replayed = |lag: &Lag| lag.next_age_ms > Some(SLOW_MS) && lag.readable() > Some(REPLAY_RECORDS);
+        let is_replayed = |lag: &PartitionLag| lag.next_age_ms > Some(SLOW_MS) && lag.readable() > Some(REPLAY_RECORDS);
         let catches_up = || self.signs.moving.iter().any(|part| lags.get(part).is_some_and(is_replayed));
         if !fails && (!self.reads.has_members || diagnosis == Diagnosis::Away || catches_up()) {
             return SortedSet::new();
@@ -269,7 +269,7 @@ impl GroupProgress {
 pub struct GroupStatus {
     pub diagnosis: Diagnosis,
     pub held_by: Vec<PendingTxn>,
-    pub causes: Vec<Cause>,
+    pub causes: Vec<DiagnosisCause>,
     /// The lag to the last stable offset, and the age of the oldest record in it.
     pub lag: Option<u64>,
     pub lag_age_ms: Option<i64>,
@@ -289,7 +289,7 @@ impl GroupStatus {
 
     /// Adds the figures that only the commands need.
     #[must_use]
-    pub fn with_lags(mut self, lags: &Lags, catalog: &Catalog) -> Self {
+    pub fn with_lags(mut self, lags: &PartitionLags, catalog: &Catalog) -> Self {
         self.lag = lags.values().map(|lag| lag.lag_stable).sum();
         self.lag_age_ms = lags.values().try_fold(0, |oldest, lag| Some(lag.age_ms()?.max(oldest)));
         for (part, _) in lags.iter().filter(|(_, lag)| lag.lag_stable == Some(0)) {
@@ -307,7 +307,7 @@ impl GroupStatus {
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = Writer::versioned(Self::VERSION);
+        let mut out = RowWriter::versioned(Self::VERSION);
         out.u8(self.diagnosis as u8);
         for txn in &self.held_by {
             out.i64(txn.age_ms).optional_text(txn.transactional_id.as_deref()).i64(txn.time_left_ms.unwrap_or(-1));
@@ -316,7 +316,7 @@ impl GroupStatus {
     }
 
     pub fn decode(bytes: &[u8], details: Option<&[u8]>, lag: Option<&[u8]>) -> Option<Self> {
-        let mut from = Reader::versioned(bytes, Self::VERSION)?;
+        let mut from = RowReader::versioned(bytes, Self::VERSION)?;
         let diagnosis = *Diagnosis::ALL.get(usize::from(from.u8()?))?;
         let mut held_by = Vec::new();
         while !from.is_empty() {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::memory::{STATE_IS_FULL, StateKind, group_bytes};
 use super::rows::{RowKey, RowValue};
-use crate::catalog::{CatalogError, Change};
+use crate::catalog::{CatalogError, ConfigChange};
 use crate::group::{GroupConfig, GroupOverrides, GroupSettings};
 use crate::{GroupId, Refusal};
 
@@ -15,14 +15,14 @@ impl CoordinatorState {
     pub fn alter_group_configs(
         &mut self,
         id: &GroupId,
-        change: &Change,
+        change: &ConfigChange,
         broker: &GroupConfig,
         validate_only: bool,
     ) -> Result<(), CatalogError> {
         let before = self.group_configs(id);
         let base = match change {
-            Change::Keys(_) => Arc::clone(&before),
-            Change::All(_) => Arc::default(),
+            ConfigChange::Keys(_) => Arc::clone(&before),
+            ConfigChange::All(_) => Arc::default(),
         };
         let after = Arc::new(base.altered(change.alterations()?, broker)?);
         let limit = self.limits.groups;

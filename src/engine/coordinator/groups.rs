@@ -4,8 +4,8 @@ use super::offsets::OffsetKey;
 use super::rows::{RowKey, RowValue};
 use super::{CoordinatorState, ReachedLimit};
 use crate::group::{
-    AnyGroup, CONSUMER, Departure, Group, GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, LeaveReply,
-    LeavingMember, Subscription, SyncReply, SyncRequest, join_unknown,
+    AnyGroup, CONSUMER, ClassicGroup, GroupConfig, GroupReply, GroupStep, GroupSubscription, JoinReply, JoinRequest,
+    LeaveReply, LeavingMember, MemberDeparture, SyncReply, SyncRequest, join_unknown,
 };
 use crate::{GroupId, MemberClaim, MemberId, Now, Refusal, ReplyTo, SortedSet, TopicName};
 
@@ -16,7 +16,7 @@ pub(super) const GROUPS_ARE_FULL: &str = "The broker has reached groups.max_grou
 #[derive(Debug, Default)]
 pub struct GroupEffects {
     pub replies: Vec<(ReplyTo, GroupReply)>,
-    pub departures: Vec<(GroupId, Departure)>,
+    pub departures: Vec<(GroupId, MemberDeparture)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -42,8 +42,8 @@ pub enum AssignmentMode {
 impl GroupTopics {
     pub(super) fn of(group: &AnyGroup) -> Self {
         let topics = match group.subscription() {
-            Subscription::Topics(topics) => topics,
-            Subscription::Unknown => SortedSet::new(),
+            GroupSubscription::Topics(topics) => topics,
+            GroupSubscription::Unknown => SortedSet::new(),
         };
         let assigned = match group.share() {
             Some(_) => AssignmentMode::Shared,
@@ -95,7 +95,7 @@ impl CoordinatorState {
 
     /// Applies a step that brings members, metadata or assignments, if there is room for them.
     fn admit_step(&mut self, id: &GroupId, step: GroupStep) -> Result<GroupEffects, Refusal> {
-        let before = self.groups.get(id).and_then(AnyGroup::classic).map_or(0, Group::payload_bytes);
+        let before = self.groups.get(id).and_then(AnyGroup::classic).map_or(0, ClassicGroup::payload_bytes);
         if self.limits.classic_group_bytes.is_some_and(|most| step.next.payload_bytes() > most.max(before)) {
             self.reached_limit = Some((ReachedLimit::ClassicGroupBytes, id.as_str().to_owned()));
             return Err(Refusal::PolicyViolation);
@@ -177,7 +177,7 @@ impl CoordinatorState {
         let ids: Vec<GroupId> = self.groups.iter().map(|(id, _)| id.clone()).collect();
         let mut all = GroupEffects::default();
         for id in ids {
-            if let Some(step) = self.groups.get(&id).and_then(AnyGroup::classic).map(Group::stop) {
+            if let Some(step) = self.groups.get(&id).and_then(AnyGroup::classic).map(ClassicGroup::stop) {
                 all.replies.extend(self.apply_step(&id, step).replies);
             }
         }
@@ -226,7 +226,7 @@ impl CoordinatorState {
         GroupEffects { replies: step.replies, departures }
     }
 
-    pub(super) fn create_group(&mut self, id: &GroupId, group: Group) -> Result<(), Refusal> {
+    pub(super) fn create_group(&mut self, id: &GroupId, group: ClassicGroup) -> Result<(), Refusal> {
         self.admit_group(id, group.bytes())?;
         self.rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(group.row().encode())));
         self.groups.put(id.clone(), AnyGroup::Classic(group));

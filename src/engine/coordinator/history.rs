@@ -10,11 +10,11 @@ use super::CoordinatorState;
 use super::moves::{TopicNames, position_of};
 use super::offsets::OffsetKey;
 use super::rows::{RowKey, RowValue};
-use crate::history::{self, Cause, Entry, Gap, Spans, WaitingRow};
+use crate::history::{self, GapReason, HistoryEntry, RecordedAbortCause, TopicSpans, WaitingRow};
 use crate::known_bugs::{Bug, is_in};
-use crate::layered::Layered;
+use crate::layered::LayeredMap;
 use crate::txn::lost::TxnRecords;
-use crate::txn::{StagedOffset, Txn};
+use crate::txn::{StagedOffset, TxnMetadata};
 use crate::{GroupId, Now, Offset, Outcome, PartitionId, SortedMap, TransactionalId};
 
 /// The memory of a waiting row beside its JSON.
@@ -49,7 +49,7 @@ pub enum WriterState {
 
 /// How a run records its decisions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Recording {
+pub struct HistoryRecording {
     pub incarnation: i32,
     pub is_relaxed: bool,
     /// The disk space that is set aside for decisions and markers, or 0 for none.
@@ -58,7 +58,7 @@ pub struct Recording {
 
 /// What may have happened to the data since the last run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Interruption {
+pub enum HistoryInterruption {
     Stop,
     PowerCut,
     Restore,
@@ -67,13 +67,13 @@ pub enum Interruption {
 #[derive(Debug, Default)]
 pub(super) struct History {
     /// `None` while the history is off.
-    recording: Option<Recording>,
-    waiting: Layered<u64, Arc<WaitingRow>>,
-    tally: Layered<(), Tally>,
+    recording: Option<HistoryRecording>,
+    waiting: LayeredMap<u64, Arc<WaitingRow>>,
+    tally: LayeredMap<(), Tally>,
     /// The last row, while further entries may join it. It is not stored yet.
     open_row: Option<Arc<WaitingRow>>,
     /// The groups that are on record, each with the key of its row.
-    pub(super) groups: Layered<GroupId, u64>,
+    pub(super) groups: LayeredMap<GroupId, u64>,
     writer: WriterState,
     /// The records that the present step has dropped.
     dropped: u64,
@@ -137,7 +137,12 @@ impl CoordinatorState {
     }
 
     /// Adds a gap if entries may be missing, and returns its reason. Call this before the run's first decision.
-    pub fn begin_history(&mut self, recording: Option<Recording>, after: Interruption, now: Now) -> Option<Gap> {
+    pub fn begin_history(
+        &mut self,
+        recording: Option<HistoryRecording>,
+        after: HistoryInterruption,
+        now: Now,
+    ) -> Option<GapReason> {
         self.history.recording = recording;
         let Some(recording) = self.recording() else {
             self.forget_history();
@@ -147,15 +152,17 @@ impl CoordinatorState {
         if unbroken.is_none() && self.catalog().history().is_none() {
             return None;
         }
-        let may_lack_records = unbroken.is_some_and(|(_, is_relaxed)| is_relaxed) && after != Interruption::Stop;
+        let may_lack_records = unbroken.is_some_and(|(_, is_relaxed)| is_relaxed) && after != HistoryInterruption::Stop;
         if may_lack_records {
             // The records before these may be lost, and a reader must meet the gap before it passes them.
             self.forget_waiting_rows();
         }
         let gap = match after {
-            Interruption::Restore => Some(Gap::Restore),
-            Interruption::PowerCut if may_lack_records => Some(Gap::PowerCut),
-            Interruption::PowerCut | Interruption::Stop => unbroken.is_none().then_some(Gap::NotRecorded),
+            HistoryInterruption::Restore => Some(GapReason::Restore),
+            HistoryInterruption::PowerCut if may_lack_records => Some(GapReason::PowerCut),
+            HistoryInterruption::PowerCut | HistoryInterruption::Stop => {
+                unbroken.is_none().then_some(GapReason::NotRecorded)
+            }
         };
         if let Some(gap) = gap {
             self.add_row(recording, gap.into_json(), now);
@@ -196,7 +203,7 @@ struct Input {
 /// Recording decisions.
 impl CoordinatorState {
     /// Returns `None` if the history is off, or a user's topic has its name.
-    pub fn recording(&self) -> Option<Recording> {
+    pub fn recording(&self) -> Option<HistoryRecording> {
         let is_free = || self.catalog().topic(history::TOPIC).is_none_or(|topic| topic.is_history());
         self.history.recording.filter(|_| is_free())
     }
@@ -207,16 +214,16 @@ impl CoordinatorState {
         &self,
         id: &TransactionalId,
         outcome: Outcome,
-        cause: Cause,
+        cause: RecordedAbortCause,
         records: &dyn Fn(PartitionId) -> TxnRecords,
         now: Now,
-    ) -> Option<Entry> {
+    ) -> Option<HistoryEntry> {
         self.recording()?;
-        let txn @ Txn { producer, .. } = self.txns.get(id)?;
+        let txn @ TxnMetadata { producer, .. } = self.txns.get(id)?;
         let open = txn.ongoing()?;
         let mut names = TopicNames::default();
-        let mut add = |spans: &mut Spans, part, first, end| names.add(self, spans, part, first, end);
-        let mut wrote = Spans::new();
+        let mut add = |spans: &mut TopicSpans, part, first, end| names.add(self, spans, part, first, end);
+        let mut wrote = TopicSpans::new();
         for &part in open.parts.iter() {
             match records(part) {
                 TxnRecords::None => {}
@@ -224,9 +231,9 @@ impl CoordinatorState {
                 TxnRecords::Unknown => add(&mut wrote, part, None, None),
             }
         }
-        let [mut read, mut moved, mut expired]: [SortedMap<String, Spans>; 3] = Default::default();
+        let [mut read, mut moved, mut expired]: [SortedMap<String, TopicSpans>; 3] = Default::default();
         for (key, staged) in open.staged.iter() {
-            let mut add = |list: &mut SortedMap<String, Spans>, first, end| {
+            let mut add = |list: &mut SortedMap<String, TopicSpans>, first, end| {
                 add(list.entry(key.group.to_string()).or_default(), key.part, first, end);
             };
             let Input { first, from, to } = self.input_of(key, staged);
@@ -245,7 +252,7 @@ impl CoordinatorState {
             }
         }
         let client = self.client_of(id).map(|last| &*last.client);
-        Some(Entry {
+        Some(HistoryEntry {
             id: id.to_string(),
             producer: (producer.id, producer.epoch),
             outcome: outcome.into(),
@@ -276,7 +283,7 @@ impl CoordinatorState {
     }
 
     /// Adds the entry to this turn's commit.
-    pub fn record(&mut self, entry: Entry, now: Now) {
+    pub fn record(&mut self, entry: HistoryEntry, now: Now) {
         self.record_json(entry.into_json(), now);
     }
 
@@ -291,7 +298,7 @@ impl CoordinatorState {
         }
     }
 
-    fn max_waiting_bytes(&self, Recording { reserve_bytes, .. }: Recording) -> usize {
+    fn max_waiting_bytes(&self, HistoryRecording { reserve_bytes, .. }: HistoryRecording) -> usize {
         let most = self.portions().waiting_history_bytes;
         match (self.history.writer, usize::try_from(reserve_bytes / RESERVE_DIVISOR)) {
             (WriterState::Working, _) | (_, Ok(0) | Err(_)) => most,
@@ -321,11 +328,11 @@ impl CoordinatorState {
             && self.history.tally().last_gap.is_none()
             && !is_in(Bug::EntryDroppedSilently)
         {
-            self.add_row(recording, Gap::NoSpace.into_json(), now);
+            self.add_row(recording, GapReason::NoSpace.into_json(), now);
         }
     }
 
-    fn add_entry(&mut self, recording: Recording, json: Vec<u8>, now: Now) {
+    fn add_entry(&mut self, recording: HistoryRecording, json: Vec<u8>, now: Now) {
         let open =
             self.history.open_row.take().filter(|row| row.wall_ms == now.wall_ms && row.json.len() < FULL_ROW_BYTES);
         self.history.open_row = Some(match open {
@@ -336,7 +343,7 @@ impl CoordinatorState {
 
     fn add_row(
         &mut self,
-        Recording { incarnation, is_relaxed, .. }: Recording,
+        HistoryRecording { incarnation, is_relaxed, .. }: HistoryRecording,
         json: Vec<u8>,
         now: Now,
     ) -> Arc<WaitingRow> {

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
     use crate::coordinator::rows::IdCounters;
     use crate::txn::end::PendingMarkers;
-    use crate::txn::{Txn, TxnState};
+    use crate::txn::{TxnMetadata, TxnState};
     use crate::{Outcome, Producer, SortedMap};
 
     fn put(state: &mut CoordinatorState, outcome: Outcome, epoch: i16, next_part: i64) {
@@ -61,7 +61,7 @@ mod tests {
             decided_wall_ms: 0,
         };
         state.pending_markers.put(1, decision);
-        let txn = Txn {
+        let txn = TxnMetadata {
             producer,
             last_epoch: -1,
             previous_producer_id: -1,

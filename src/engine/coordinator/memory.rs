@@ -9,7 +9,7 @@ use super::{CoordinatorState, LimitKind, ReachedLimit};
 use crate::catalog::{CatalogError, TopicSettings, name_bytes};
 use crate::counts::without;
 use crate::group::AnyGroup;
-use crate::txn::{ConsumerOffset, Txn};
+use crate::txn::{ConsumerOffset, TxnMetadata};
 use crate::{GroupId, PartitionId, Refusal, TransactionalId};
 
 /// A partition that is open and has a producer.
@@ -68,7 +68,12 @@ impl Usage {
     }
 
     /// Counts a transactional id that was added, changed or removed.
-    pub(super) fn change_txn(&mut self, id: &TransactionalId, before: Option<&Txn>, after: Option<&Txn>) {
+    pub(super) fn change_txn(
+        &mut self,
+        id: &TransactionalId,
+        before: Option<&TxnMetadata>,
+        after: Option<&TxnMetadata>,
+    ) {
         let [id_before, id_after] = [before, after].map(|txn| txn.map_or(0, |_| id_bytes(id)));
         let [open_before, open_after] = [before, after].map(|txn| txn.map_or(0, |txn| open_bytes(id, txn)));
         self.change(StateKind::TransactionalIds, id_before, id_after);
@@ -102,7 +107,7 @@ pub(super) fn staged_bytes(id: &TransactionalId, group: &GroupId, position: &Con
     offset_bytes(group, position).saturating_add(id.as_str().len())
 }
 
-pub(super) fn open_bytes(id: &TransactionalId, txn: &Txn) -> usize {
+pub(super) fn open_bytes(id: &TransactionalId, txn: &TxnMetadata) -> usize {
     let Some(open) = txn.ongoing() else { return 0 };
     let groups = open.groups.iter().map(|group| ADDED_BYTES.saturating_add(group.as_str().len().saturating_mul(2)));
     let staged = open.staged.iter().map(|(OffsetKey { group, .. }, staged)| {

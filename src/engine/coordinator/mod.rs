@@ -41,23 +41,23 @@ pub mod unfinished;
 
 use std::sync::Arc;
 
-use crate::access::Access;
+use crate::access::AccessRules;
 use crate::catalog::Catalog;
 use crate::group::consumer::ConsumerPolicy;
-use crate::group::share::{SessionKey, ShareSession, Window};
+use crate::group::share::{SessionKey, ShareSession, ShareWindow};
 use crate::group::{AnyGroup, GroupOverrides};
-use crate::layered::{Layered, RowChange};
-use crate::txn::Txn;
+use crate::layered::{LayeredMap, RowChange};
+use crate::txn::TxnMetadata;
 use crate::txn::end::PendingMarkers;
-use crate::txn::late::Carriers;
+use crate::txn::late::CarrierConnections;
 use crate::{GroupId, PartitionId, Refusal, SortedSet, TransactionalId};
 use clients::LastClient;
 use memory::{StateKind, Usage, group_bytes, offset_bytes, window_bytes};
 pub use offsets::OffsetKey;
 use offsets::{OffsetMask, StoredOffset};
-use rows::{IdCounters, PartitionRow, RowKey, RowValue, Rows};
+use rows::{ChangedRows, IdCounters, PartitionRow, RowKey, RowValue};
 use share_wakeups::Wakeups;
-pub use timers::Timer;
+pub use timers::CoordinatorTimer;
 use timers::Timers;
 
 /// Producer ids are reserved in blocks of this size. A block's end is stored before its first id reaches a client.
@@ -101,40 +101,40 @@ pub(crate) const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Commit and discard, limits | this file |
 #[derive(Debug, Default)]
 pub struct CoordinatorState {
-    pub txns: Layered<TransactionalId, Txn>,
+    pub txns: LayeredMap<TransactionalId, TxnMetadata>,
     /// The transactional id of each current producer id.
-    owners: Layered<i64, TransactionalId>,
-    clients: Layered<TransactionalId, LastClient>,
-    carriers: Layered<TransactionalId, Carriers>,
-    pub pending_markers: Layered<u64, PendingMarkers>,
+    owners: LayeredMap<i64, TransactionalId>,
+    clients: LayeredMap<TransactionalId, LastClient>,
+    carriers: LayeredMap<TransactionalId, CarrierConnections>,
+    pub pending_markers: LayeredMap<u64, PendingMarkers>,
     /// The decision id (the key of `pending_markers`) of each transactional id that waits for its markers.
-    completing: Layered<TransactionalId, u64>,
+    completing: LayeredMap<TransactionalId, u64>,
     unfinished: unfinished::Unfinished,
     history: history::History,
-    offsets: Layered<OffsetKey, StoredOffset>,
+    offsets: LayeredMap<OffsetKey, StoredOffset>,
     /// For each offset, the number of transactions that have staged or decided a value that is not visible yet (T-821).
-    pending: Layered<OffsetKey, u32>,
+    pending: LayeredMap<OffsetKey, u32>,
     /// The keys of the committed `offsets` and `windows`, by partition.
     by_part: SortedSet<(PartitionId, GroupId)>,
-    masks: Layered<OffsetKey, OffsetMask>,
-    pub groups: Layered<GroupId, AnyGroup>,
-    group_configs: Layered<GroupId, Arc<GroupOverrides>>,
-    windows: Layered<OffsetKey, Window>,
-    /// The sum of [`Window::fragments`] for each group, and under `None` for all.
-    fragments: Layered<Option<GroupId>, usize>,
+    masks: LayeredMap<OffsetKey, OffsetMask>,
+    pub groups: LayeredMap<GroupId, AnyGroup>,
+    group_configs: LayeredMap<GroupId, Arc<GroupOverrides>>,
+    windows: LayeredMap<OffsetKey, ShareWindow>,
+    /// The sum of [`ShareWindow::fragments`] for each group, and under `None` for all.
+    fragments: LayeredMap<Option<GroupId>, usize>,
     /// The keys of the committed `windows` that owe dead letters.
     owing: SortedSet<OffsetKey>,
     wakeups: Wakeups,
     sweep: expiry::Sweep,
-    share_sessions: Layered<SessionKey, ShareSession>,
-    parts: Layered<PartitionId, PartitionRow>,
-    id_counters: Layered<(), IdCounters>,
+    share_sessions: LayeredMap<SessionKey, ShareSession>,
+    parts: LayeredMap<PartitionId, PartitionRow>,
+    id_counters: LayeredMap<(), IdCounters>,
     /// The leader epoch of new topics, once a deletion has raised it above the incarnation.
-    raised_epoch: Layered<(), i32>,
+    raised_epoch: LayeredMap<(), i32>,
     catalog: Arc<Catalog>,
     next_catalog: Option<Arc<Catalog>>,
-    access: Arc<Access>,
-    next_access: Option<Arc<Access>>,
+    access: Arc<AccessRules>,
+    next_access: Option<Arc<AccessRules>>,
     /// Counts the commits that changed `catalog` or `access`, so that a group can tell when to look at them again.
     revision: u64,
     limits: CoordinatorLimits,
@@ -149,7 +149,7 @@ pub struct CoordinatorState {
     /// The first producer id of this run, if its startup has fenced all clients.
     first_id_after_restore: Option<i64>,
     observed: notes::Observed,
-    rows: Rows,
+    rows: ChangedRows,
     timers: Timers,
 }
 
@@ -169,12 +169,12 @@ pub struct CoordinatorLimits {
     pub state_bytes: usize,
     /// The subscriptions and assignments of one classic group, which are stored in one row.
     pub classic_group_bytes: Option<usize>,
-    pub portions: Portions,
+    pub portions: JobPortions,
 }
 
 /// How much of a long job is done at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Portions {
+pub struct JobPortions {
     /// A turn of a sweep ends after about this many ids, groups and offsets.
     pub visits_per_turn: usize,
     /// The most dead letters in one batch, and the most ranges, which are stored with it.
@@ -185,7 +185,7 @@ pub struct Portions {
     pub waiting_history_bytes: usize,
 }
 
-impl Default for Portions {
+impl Default for JobPortions {
     fn default() -> Self {
         Self { visits_per_turn: 1_000, letters_per_batch: 500, rows_per_commit: 2_000, waiting_history_bytes: 8 << 20 }
     }
@@ -210,11 +210,11 @@ pub enum ReachedLimit {
 
 impl CoordinatorState {
     /// Returns the changes that must be stored before [`Self::commit`].
-    pub fn rows(&self) -> &Rows {
+    pub fn rows(&self) -> &ChangedRows {
         &self.rows
     }
 
-    pub fn portions(&self) -> Portions {
+    pub fn portions(&self) -> JobPortions {
         self.limits.portions
     }
 
@@ -294,7 +294,7 @@ impl CoordinatorState {
             {
                 self.note_for_wakeups(&id, None);
             }
-            self.timers.groups.set(Timer::Group(id), at);
+            self.timers.groups.set(CoordinatorTimer::Group(id), at);
         }
         for RowChange { key: id, before, exists } in self.group_configs.commit_changes() {
             let [old, new] = [before.is_some(), exists].map(|exists| if exists { group_bytes(&id, 0) } else { 0 });
@@ -320,13 +320,13 @@ impl CoordinatorState {
             if before.is_some() != exists {
                 added_or_removed.push(key.clone());
             }
-            if self.windows.get(&key).is_some_and(Window::owes_letters) {
+            if self.windows.get(&key).is_some_and(ShareWindow::owes_letters) {
                 self.owing.insert(key.clone());
             } else {
                 self.owing.remove(&key);
             }
-            let at = self.windows.get(&key).and_then(Window::deadline);
-            self.timers.groups.set(Timer::Locks(key), at);
+            let at = self.windows.get(&key).and_then(ShareWindow::deadline);
+            self.timers.groups.set(CoordinatorTimer::Locks(key), at);
         }
         for key in added_or_removed {
             if self.offsets.get(&key).is_some() || self.windows.get(&key).is_some() {

@@ -7,10 +7,10 @@ use super::CoordinatorState;
 use super::history::HistoryRow;
 use super::offsets::{OffsetKey, StoredOffset};
 use super::rows::{RowKey, RowValue};
-use crate::history::{Client, MoveCause, Moved, Span, Spans};
+use crate::history::{HistoryClient, MoveCause, MoveRecord, OffsetSpan, TopicSpans};
 use crate::known_bugs::{Bug, is_in};
 use crate::log::epochs::topic_id_text;
-use crate::txn::Txn;
+use crate::txn::TxnMetadata;
 use crate::{GroupId, Now, Offset, PartitionId, SortedMap, TransactionalId};
 
 /// This many partitions with the longest names stay below the limit of an entry.
@@ -37,7 +37,7 @@ pub(super) fn position_of(stored: &StoredOffset) -> Option<Offset> {
 impl CoordinatorState {
     /// Returns the groups whose offsets the id's transaction would commit, and that are not on record.
     pub fn groups_off_record(&self, id: &TransactionalId) -> Vec<GroupId> {
-        let Some(open) = self.txns.get(id).and_then(Txn::ongoing) else { return Vec::new() };
+        let Some(open) = self.txns.get(id).and_then(TxnMetadata::ongoing) else { return Vec::new() };
         let is_new = |group: &&GroupId| {
             self.history.groups.get(*group).is_none() && open.staged.keys().any(|key| key.group == **group)
         };
@@ -75,7 +75,13 @@ impl CoordinatorState {
         Some(OffsetsBefore { group: group.clone(), offsets: parts.map(|part| (part, of(part))).collect() })
     }
 
-    pub fn record_moves(&mut self, before: Option<OffsetsBefore>, cause: MoveCause, by: Option<&Client>, now: Now) {
+    pub fn record_moves(
+        &mut self,
+        before: Option<OffsetsBefore>,
+        cause: MoveCause,
+        by: Option<&HistoryClient>,
+        now: Now,
+    ) {
         let Some(OffsetsBefore { group, offsets }) = before else { return };
         // Only a member's commit has no author. Any other may be a reset by an admin client that looks like a consumer.
         let is_of_member = cause == MoveCause::Commit && by.is_none();
@@ -97,12 +103,13 @@ impl CoordinatorState {
         }
         for some in moves.chunks(PARTITIONS_PER_RECORD) {
             let mut names = TopicNames::default();
-            let mut offsets = Spans::new();
+            let mut offsets = TopicSpans::new();
             some.iter().for_each(|(part, from, to)| names.add(self, &mut offsets, *part, *from, *to));
             if !offsets.is_empty() {
                 let group = group.to_string();
                 let by = by.cloned();
-                let moved = Moved { moved: cause, group, at_unix_ms: now.wall_ms, by, offsets, topic_ids: names.ids };
+                let moved =
+                    MoveRecord { moved: cause, group, at_unix_ms: now.wall_ms, by, offsets, topic_ids: names.ids };
                 self.record_json(serde_json::to_vec(&moved), now);
             }
         }
@@ -120,13 +127,13 @@ impl TopicNames {
     pub(super) fn add(
         &mut self,
         state: &CoordinatorState,
-        spans: &mut Spans,
+        spans: &mut TopicSpans,
         part: PartitionId,
         first: Option<Offset>,
         end: Option<Offset>,
     ) {
         let Some((topic, partition)) = state.catalog().part(part) else { return };
         self.ids.entry(topic.name.to_string()).or_insert_with(|| topic_id_text(topic.id));
-        spans.entry(topic.name.to_string()).or_default().push(Span { partition, first, end });
+        spans.entry(topic.name.to_string()).or_default().push(OffsetSpan { partition, first, end });
     }
 }

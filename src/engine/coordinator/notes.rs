@@ -3,7 +3,7 @@
 
 use super::OffsetKey;
 use super::clients::{LastAbort, RecentTakeovers};
-use super::overtaking::Overtaking;
+use super::overtaking::OvertakingCommit;
 use super::signs::AbortRun;
 use crate::counts::without;
 use crate::{GroupId, Offset, SortedMap, TransactionalId};
@@ -20,7 +20,7 @@ pub(super) struct Observed {
     pub(super) id_aborts: Notes<TransactionalId, AbortRun>,
     /// The aborts that would have moved an offset, and the value at which that offset has stayed.
     pub(super) offset_aborts: Notes<OffsetKey, (AbortRun, Offset)>,
-    pub(super) overtakings: Notes<GroupId, Overtaking>,
+    pub(super) overtakings: Notes<GroupId, OvertakingCommit>,
 }
 
 /// A table of at most [`MAX_BYTES`]. It starts again when it is full, so old entries never keep new ones out.

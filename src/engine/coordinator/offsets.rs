@@ -10,11 +10,11 @@ use super::CoordinatorState;
 use super::diagnosis::PendingTxn;
 use super::expiry::Sweep;
 use super::groups::GroupTopics;
-use super::overtaking::Overtaking;
+use super::overtaking::OvertakingCommit;
 use super::rows::{RowKey, RowValue};
 use super::share_groups::ShareProgress;
-use super::signs::Signs;
-use crate::group::share::Window;
+use super::signs::GroupSigns;
+use crate::group::share::ShareWindow;
 use crate::group::share::letters::{REDRIVE_SUFFIX, takes_letters};
 use crate::group::streams::StreamsGroup;
 use crate::group::{AnyGroup, CommitKind, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
@@ -118,8 +118,8 @@ pub struct GroupProgress {
     pub offsets: SortedMap<PartitionId, VisibleOffset>,
     /// The open transactions that have staged newer offsets, the oldest for each partition.
     pub pending: SortedMap<PartitionId, Arc<PendingTxn>>,
-    pub overtaking: Option<Overtaking>,
-    pub signs: Signs,
+    pub overtaking: Option<OvertakingCommit>,
+    pub signs: GroupSigns,
 }
 
 /// An operator's request to replace one committed offset.
@@ -145,7 +145,7 @@ impl CoordinatorState {
         offsets: &[(PartitionId, ConsumerOffset)],
         retention_ms: Option<i64>,
         now: Now,
-    ) -> Result<Vec<Overtaking>, Refusal> {
+    ) -> Result<Vec<OvertakingCommit>, Refusal> {
         let overtaken = self.overtaken_by_commit(id, claim, offsets)?;
         match self.groups.get(id) {
             Some(AnyGroup::Consumer(group)) => {
@@ -259,7 +259,7 @@ impl CoordinatorState {
         committed.map_or(OffsetLookup::Absent, |committed| OffsetLookup::At(committed.position.clone()))
     }
 
-    fn start_of(&self, id: &GroupId, window: &Window, broker: &GroupConfig) -> VisibleOffset {
+    fn start_of(&self, id: &GroupId, window: &ShareWindow, broker: &GroupConfig) -> VisibleOffset {
         let share = Some(self.progress_of(id, window, broker));
         VisibleOffset { offset: window.start(), at_wall_ms: window.stored_wall_ms(), share }
     }
@@ -303,7 +303,7 @@ impl CoordinatorState {
         let key = OffsetKey { group: id.clone(), part };
         match self.visible_offset(&key, false) {
             OffsetLookup::At(position) => (position.offset >= 0).then_some(position.offset),
-            OffsetLookup::Absent | OffsetLookup::Unstable => self.windows.get(&key).map(Window::start),
+            OffsetLookup::Absent | OffsetLookup::Unstable => self.windows.get(&key).map(ShareWindow::start),
         }
     }
 

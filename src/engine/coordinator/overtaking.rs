@@ -16,7 +16,9 @@ use super::rows::{RowKey, RowValue};
 use super::{CoordinatorState, OffsetKey};
 use crate::history::MoveCause;
 use crate::known_bugs::{Bug, is_in};
-use crate::txn::{ConsumerOffset, EarlierCommit, LaterCommit, Ongoing, Overtaken, StagedOffset, Txn, TxnState};
+use crate::txn::{
+    ConsumerOffset, EarlierCommit, LaterCommit, OngoingTxn, OvertakenOffset, StagedOffset, TxnMetadata, TxnState,
+};
 use crate::{GroupId, MemberClaim, Now, Offset, Outcome, PartitionId, Refusal, SortedMap, TransactionalId};
 
 /// Several automatic commits can pass the input of one transaction, so an abort takes back all of a member's that have come
@@ -27,7 +29,7 @@ const RUN_MS: i64 = 60_000;
 const REMEMBERED_MS: i64 = 86_400_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Overtaking {
+pub struct OvertakingCommit {
     pub key: OffsetKey,
     pub id: TransactionalId,
     /// The offset in the transaction.
@@ -62,7 +64,7 @@ impl CoordinatorState {
         }
         let mut found: SortedMap<PartitionId, (Offset, TransactionalId, usize)> = SortedMap::new();
         for id in self.active_ids() {
-            let Some(open) = self.txns.get(id).and_then(Txn::ongoing) else { continue };
+            let Some(open) = self.txns.get(id).and_then(TxnMetadata::ongoing) else { continue };
             for (key, staged) in open.staged.iter().filter(|(key, _)| key.group == *group) {
                 let Some(position) = pending.get(&key.part) else { continue };
                 let sent = staged.position.offset;
@@ -94,22 +96,29 @@ impl CoordinatorState {
         id: &TransactionalId,
         key: OffsetKey,
         later: LaterCommit,
-        found: &mut Vec<Overtaking>,
+        found: &mut Vec<OvertakingCommit>,
         now: Now,
     ) {
-        let Some(staged) = self.txns.get(id).and_then(Txn::ongoing).and_then(|open| open.staged.get(&key)) else {
+        let Some(staged) = self.txns.get(id).and_then(TxnMetadata::ongoing).and_then(|open| open.staged.get(&key))
+        else {
             return;
         };
         let committed = later.position.offset;
         let before = staged.later_commit().map_or_else(|| self.reached_offset(&key), |it| it.position.offset);
         if before < committed && found.iter().all(|other| other.id != *id) {
-            found.push(Overtaking { key: key.clone(), id: id.clone(), sent: staged.position.offset, committed, now });
+            found.push(OvertakingCommit {
+                key: key.clone(),
+                id: id.clone(),
+                sent: staged.position.offset,
+                committed,
+                now,
+            });
         }
         self.change_overtaken(id, key, |overtaken| overtaken.later = Some(later));
     }
 
-    fn change_overtaken(&mut self, id: &TransactionalId, key: OffsetKey, change: impl FnOnce(&mut Overtaken)) {
-        let Some(Txn { state: TxnState::Ongoing(open), .. }) = self.txns.get_mut(id) else { return };
+    fn change_overtaken(&mut self, id: &TransactionalId, key: OffsetKey, change: impl FnOnce(&mut OvertakenOffset)) {
+        let Some(TxnMetadata { state: TxnState::Ongoing(open), .. }) = self.txns.get_mut(id) else { return };
         let Some(staged) = Arc::make_mut(&mut open.staged).get_mut(&key) else { return };
         change(staged.overtaken.get_or_insert_default());
         let row = StagedOffset { member: None, ..staged.clone() };
@@ -125,7 +134,7 @@ impl CoordinatorState {
         claim: &MemberClaim,
         offsets: &[(PartitionId, ConsumerOffset)],
         now: Now,
-    ) -> Option<Overtaking> {
+    ) -> Option<OvertakingCommit> {
         // A plain commit that is older than the transaction can be has passed other work.
         let longest_ms = self.txns.get(id).map_or(RUN_MS, |txn| RUN_MS.max(txn.timeout_ms.into()));
         let mut passed = Vec::new();
@@ -147,7 +156,7 @@ impl CoordinatorState {
             };
             if from < sent && is_same_member && now.wall_ms.saturating_sub(stored.last_move.wall_ms) < longest_ms {
                 let earlier = EarlierCommit { order: stored.order, from };
-                passed.push((Overtaking { key, id: id.clone(), sent, committed, now }, earlier));
+                passed.push((OvertakingCommit { key, id: id.clone(), sent, committed, now }, earlier));
             }
         }
         for (overtaking, earlier) in passed.iter().filter(|_| !is_in(Bug::EarlierCommitKept)) {
@@ -158,13 +167,13 @@ impl CoordinatorState {
 
     /// Whether an abort of the id's transaction would take an offset back.
     pub fn abort_takes_back(&self, id: &TransactionalId) -> bool {
-        let open = self.txns.get(id).and_then(Txn::ongoing);
+        let open = self.txns.get(id).and_then(TxnMetadata::ongoing);
         open.is_some_and(|open| open.staged.iter().any(|(key, staged)| self.commit_to_take_back(key, staged).is_some()))
     }
 
     /// Lets the plain commits that have overtaken this transaction share its outcome. Call it after the decision. The moves go
     /// on record with the cause `recorded`, if there is one.
-    pub fn settle_overtaken(&mut self, ended: &Ongoing, outcome: Outcome, recorded: Option<MoveCause>, now: Now) {
+    pub fn settle_overtaken(&mut self, ended: &OngoingTxn, outcome: Outcome, recorded: Option<MoveCause>, now: Now) {
         for group in ended.groups.iter() {
             let overtaken =
                 ended.staged.iter().filter(|(key, staged)| key.group == *group && staged.overtaken.is_some());
@@ -197,8 +206,8 @@ impl CoordinatorState {
     }
 
     /// Remembers an overtaking whose turn is stored. Returns whether it is its group's first.
-    pub fn note_overtaking(&mut self, overtaking: &Overtaking) -> bool {
-        let Overtaking { key: OffsetKey { group, .. }, id, now, .. } = overtaking;
+    pub fn note_overtaking(&mut self, overtaking: &OvertakingCommit) -> bool {
+        let OvertakingCommit { key: OffsetKey { group, .. }, id, now, .. } = overtaking;
         let is_first = self.last_overtaking(group, *now).is_none();
         let name_bytes = group.as_str().len().saturating_mul(2).saturating_add(id.as_str().len());
         self.observed.overtakings.put(group.clone(), overtaking.clone(), name_bytes);
@@ -206,7 +215,7 @@ impl CoordinatorState {
     }
 
     /// Whether the group has skipped this aborted transaction's input all the same, as by a partition's first commit.
-    pub(super) fn is_overtaken(&self, open: &Ongoing) -> bool {
+    pub(super) fn is_overtaken(&self, open: &OngoingTxn) -> bool {
         let has_plain_move =
             open.staged.iter().any(|(key, _)| matches!(self.mover_of(key), Some(Mover::Member { .. })));
         self.moves_nothing(open) && has_plain_move
@@ -214,7 +223,7 @@ impl CoordinatorState {
 
     /// Whether a commit from before this run may have overtaken the transaction. The stored offsets do not say which
     /// commits were plain.
-    pub(super) fn may_be_overtaken(&self, open: &Ongoing) -> bool {
+    pub(super) fn may_be_overtaken(&self, open: &OngoingTxn) -> bool {
         let moves_nothing = self.moves_nothing(open);
         for (key, staged) in open.staged.iter() {
             let Some(stored) = self.offsets.get(key) else { continue };
@@ -228,11 +237,11 @@ impl CoordinatorState {
         false
     }
 
-    fn moves_nothing(&self, open: &Ongoing) -> bool {
+    fn moves_nothing(&self, open: &OngoingTxn) -> bool {
         open.staged.iter().all(|(key, staged)| staged.position.offset <= self.reached_offset(key))
     }
 
-    pub(super) fn last_overtaking(&self, group: &GroupId, now: Now) -> Option<&Overtaking> {
+    pub(super) fn last_overtaking(&self, group: &GroupId, now: Now) -> Option<&OvertakingCommit> {
         let last = self.observed.overtakings.get(group);
         last.filter(|last| now.mono_ms.saturating_sub(last.now.mono_ms) < REMEMBERED_MS)
     }

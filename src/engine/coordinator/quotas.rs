@@ -2,14 +2,14 @@
 
 use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
-use crate::quota::{Entity, MAX_ENTITIES, QuotaChange, QuotaError, Rates};
+use crate::quota::{MAX_ENTITIES, QuotaChange, QuotaEntity, QuotaError, QuotaRates};
 use crate::{Refusal, SortedMap};
 
 #[derive(Debug)]
 pub struct ChangedQuota {
-    pub entity: Entity,
-    pub before: Rates,
-    pub after: Rates,
+    pub entity: QuotaEntity,
+    pub before: QuotaRates,
+    pub after: QuotaRates,
 }
 
 /// The result of one entry, which is `None` if nothing changed.
@@ -24,7 +24,7 @@ impl CoordinatorState {
             is_repeated.entry(entity.clone()).and_modify(|is_repeated| *is_repeated = true).or_insert(false);
         }
         let results = changes.iter().zip(entities).map(|(change, entity)| match entity? {
-            None => change.applied_to(Rates::default(), true).map(|_| None),
+            None => change.applied_to(QuotaRates::default(), true).map(|_| None),
             Some(entity) if is_repeated.get(&entity) == Some(&true) => {
                 Err((Refusal::InvalidRequest, "Each entity must appear at most once.".to_owned()))
             }
@@ -33,9 +33,9 @@ impl CoordinatorState {
         results.collect()
     }
 
-    fn alter_quota(&mut self, entity: Entity, change: &QuotaChange, validate_only: bool) -> AlteredQuota {
+    fn alter_quota(&mut self, entity: QuotaEntity, change: &QuotaChange, validate_only: bool) -> AlteredQuota {
         let quotas = &self.access().quotas;
-        let none = Rates::default();
+        let none = QuotaRates::default();
         let before = quotas.rates(&entity);
         let rates = change.applied_to(before, false)?;
         if before == none && rates != none && quotas.len() >= MAX_ENTITIES {

@@ -7,17 +7,17 @@ use super::clients::LastClient;
 use super::history::HistoryRow;
 use super::offsets::{OffsetKey, StoredOffset};
 use super::rows::{IdCounters, PartitionRow, RowKey};
-use super::unfinished::Numbered;
-use crate::access::{Access, Acl, DeclaredAccess, SaltSecret, ScramCredential, ScramMechanism};
+use super::unfinished::NumberedTxn;
+use crate::access::{AccessRules, Acl, DeclaredAccess, SaltSecret, ScramCredential, ScramMechanism};
 use crate::catalog::{Catalog, Topic};
-use crate::client_metrics::Subscription;
+use crate::client_metrics::MetricsSubscription;
 use crate::group::consumer::MemberRow;
 use crate::group::share::WindowRow;
 use crate::group::{GroupConfig, GroupOverrides, GroupRow};
-use crate::quota::{Entity, Rates};
+use crate::quota::{QuotaEntity, QuotaRates};
 use crate::txn::end::{MarkerState, PendingMarkers};
 use crate::txn::lost::replayed_by;
-use crate::txn::{Ongoing, StagedOffset, Txn, TxnState};
+use crate::txn::{OngoingTxn, StagedOffset, TxnMetadata, TxnState};
 use crate::{Epoch, GroupId, Now, PartitionId, Producer, SortedMap, TransactionalId};
 
 /// Every row of `meta.db`, decoded.
@@ -32,12 +32,12 @@ pub struct LoadedRows {
     pub offsets: Vec<(OffsetKey, StoredOffset)>,
     pub group_configs: Vec<(GroupId, Arc<GroupOverrides>)>,
     pub windows: Vec<(OffsetKey, WindowRow)>,
-    pub txns: Vec<(TransactionalId, Txn)>,
+    pub txns: Vec<(TransactionalId, TxnMetadata)>,
     pub clients: Vec<(TransactionalId, LastClient)>,
     /// Staged offsets.
     pub pending: Vec<(TransactionalId, OffsetKey, StagedOffset)>,
     pub pending_markers: Vec<(u64, PendingMarkers)>,
-    pub unfinished: Vec<Numbered>,
+    pub unfinished: Vec<NumberedTxn>,
     pub history: Vec<(u64, HistoryRow)>,
     pub acls: Vec<Acl>,
     /// Credentials, each with its user.
@@ -46,14 +46,14 @@ pub struct LoadedRows {
     pub salt_secret: Option<SaltSecret>,
     pub declared_access: Option<DeclaredAccess>,
     pub lifetimes: SortedMap<String, String>,
-    pub quotas: Vec<(Entity, Rates)>,
-    pub subscriptions: Vec<(String, Arc<Subscription>)>,
+    pub quotas: Vec<(QuotaEntity, QuotaRates)>,
+    pub subscriptions: Vec<(String, Arc<MetricsSubscription>)>,
 }
 
 impl LoadedRows {
     /// Moves the ACLs, credentials, quotas and subscriptions into a snapshot.
-    pub fn take_access(&mut self) -> Access {
-        let mut access = Access::of(self.acls.drain(..), self.credentials.drain(..));
+    pub fn take_access(&mut self) -> AccessRules {
+        let mut access = AccessRules::of(self.acls.drain(..), self.credentials.drain(..));
         access.set_secret(self.salt_secret.take());
         access.declared = self.declared_access.take().unwrap_or_default();
         access.lifetimes = std::mem::take(&mut self.lifetimes).into();
@@ -65,7 +65,7 @@ impl LoadedRows {
 
 /// How a transaction that is open in a partition's log relates to the coordinator's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reconciled {
+pub enum ReconciledTxn {
     /// The coordinator has it open, with the same epoch and with this partition.
     Known,
     /// The row that added the partition was lost before it was flushed. The partition has been added again.
@@ -117,7 +117,7 @@ impl CoordinatorState {
             }
             coordinator.pending_markers.put(decision_id, decision);
         }
-        for Numbered { number, txn } in loaded.unfinished {
+        for NumberedTxn { number, txn } in loaded.unfinished {
             coordinator.advance_order_past(number);
             coordinator.unfinished.put(number, txn);
         }
@@ -141,7 +141,7 @@ impl CoordinatorState {
         }
     }
 
-    fn load_txns(&mut self, mut txns: Vec<(TransactionalId, Txn)>, now: Now) {
+    fn load_txns(&mut self, mut txns: Vec<(TransactionalId, TxnMetadata)>, now: Now) {
         self.owners = txns.iter().map(|(id, txn)| (txn.producer.id, id.clone())).collect();
         for (id, txn) in &mut txns {
             if replayed_by(id).is_some() {
@@ -179,24 +179,24 @@ impl CoordinatorState {
 
     /// Compares a transaction that is open in `part`'s log with the state, and reopens it if only its row was lost.
     /// This runs before any request is read, so that no orphan can hold back a last stable offset.
-    pub fn reconcile(&mut self, open: Producer, part: PartitionId, now: Now) -> Reconciled {
+    pub fn reconcile(&mut self, open: Producer, part: PartitionId, now: Now) -> ReconciledTxn {
         let Some(id) = self.owner_of(open.id).cloned() else {
-            return Reconciled::Orphan { marker: Producer { id: open.id, epoch: open.epoch.saturating_add(1) } };
+            return ReconciledTxn::Orphan { marker: Producer { id: open.id, epoch: open.epoch.saturating_add(1) } };
         };
         let Some(txn) = self.txns.get(&id).cloned() else {
-            return Reconciled::Orphan { marker: Producer { id: open.id, epoch: open.epoch.saturating_add(1) } };
+            return ReconciledTxn::Orphan { marker: Producer { id: open.id, epoch: open.epoch.saturating_add(1) } };
         };
         if txn.producer.epoch != open.epoch {
             let epoch: Epoch = txn.producer.epoch.max(open.epoch);
-            return Reconciled::Orphan { marker: Producer { id: open.id, epoch } };
+            return ReconciledTxn::Orphan { marker: Producer { id: open.id, epoch } };
         }
         if txn.ongoing().is_some_and(|ongoing| ongoing.parts.contains(&part)) {
-            return Reconciled::Known;
+            return ReconciledTxn::Known;
         }
         let number = self.next_order();
-        let mut ongoing = txn.ongoing().cloned().unwrap_or_else(|| Ongoing::new(number, now));
+        let mut ongoing = txn.ongoing().cloned().unwrap_or_else(|| OngoingTxn::new(number, now));
         Arc::make_mut(&mut ongoing.parts).insert(part);
-        self.put_txn(&id, Txn { state: TxnState::Ongoing(ongoing), updated_wall_ms: now.wall_ms, ..txn });
-        Reconciled::Reopened
+        self.put_txn(&id, TxnMetadata { state: TxnState::Ongoing(ongoing), updated_wall_ms: now.wall_ms, ..txn });
+        ReconciledTxn::Reopened
     }
 }

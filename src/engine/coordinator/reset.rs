@@ -6,7 +6,7 @@ use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use super::rows::RowKey;
 use crate::catalog::{Catalog, Topic};
-use crate::txn::Txn;
+use crate::txn::TxnMetadata;
 use crate::{GroupId, PartitionId, TransactionalId};
 
 /// What a reset removed. The coordinator uses it to notify partitions and waiting requests.
@@ -78,7 +78,7 @@ impl CoordinatorState {
     }
 
     fn remove_open_transactions(&mut self) -> Vec<(TransactionalId, u64)> {
-        let open = |(id, txn): (&TransactionalId, &Txn)| {
+        let open = |(id, txn): (&TransactionalId, &TxnMetadata)| {
             let ongoing = txn.ongoing()?;
             Some((id.clone(), txn.producer.id, ongoing.number))
         };

@@ -4,11 +4,11 @@ use super::CoordinatorState;
 use super::rows::IdCounters;
 use crate::group::AnyGroup;
 use crate::group::epochs::EpochStep;
-use crate::history::{Cause, MoveCause};
+use crate::history::{MoveCause, RecordedAbortCause};
 use crate::known_bugs::{Bug, is_in};
-use crate::txn::end::{EndCause, Resolution};
-use crate::txn::lost::{Stage, TxnRecords};
-use crate::txn::{Ongoing, Txn};
+use crate::txn::end::{EndCause, TxnResolution};
+use crate::txn::lost::{LostStage, TxnRecords};
+use crate::txn::{OngoingTxn, TxnMetadata};
 use crate::{
     GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TopicName, TransactionalId,
 };
@@ -20,11 +20,11 @@ const LAST_ID_BY_CLOCK: i64 = 1 << 62;
 
 /// A transactional id that has lost its producer to a restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Replaced {
+pub struct ReplacedProducer {
     pub old: Producer,
     pub new: Producer,
     /// The transaction that was open.
-    pub aborted: Option<Ongoing>,
+    pub aborted: Option<OngoingTxn>,
 }
 
 /// Returns the first producer id of a run.
@@ -65,31 +65,31 @@ impl CoordinatorState {
 
     /// Aborts the id's open transaction, and gives the id a producer id that no client has. A higher epoch would not do,
     /// because a living client may hold any later one. A decision that is stored already keeps its markers.
-    pub fn replace_producer(&mut self, id: &TransactionalId, now: Now) -> Result<Replaced, Refusal> {
+    pub fn replace_producer(&mut self, id: &TransactionalId, now: Now) -> Result<ReplacedProducer, Refusal> {
         let txn = self.txn(id)?.clone();
         let old = txn.producer;
         let aborted = txn.ongoing().cloned();
         if is_in(Bug::RestoreKeepsProducers) {
-            return Ok(Replaced { old, new: old, aborted: None });
+            return Ok(ReplacedProducer { old, new: old, aborted: None });
         }
         if let Some(ongoing) = &aborted {
             // The old producer id begins no further transaction, so its markers need no end.
-            let abort = Resolution::classic(Outcome::Abort, EndCause::Admin);
-            let entry = self.entry_of(id, Outcome::Abort, Cause::Restore, &|_| TxnRecords::Unknown, now);
+            let abort = TxnResolution::classic(Outcome::Abort, EndCause::Admin);
+            let entry = self.entry_of(id, Outcome::Abort, RecordedAbortCause::Restore, &|_| TxnRecords::Unknown, now);
             self.decide(id, ongoing.number, abort, &|_| Some(Offset::MAX), now)?;
             if let Some(entry) = entry {
                 self.record(entry, now);
             }
             // The history has a gap here, as which an earlier release also reads the record of an abort.
             self.settle_overtaken(ongoing, Outcome::Abort, Some(MoveCause::Abort), now);
-            self.keep_unfinished(id, &txn, Stage::Restored, &|_| TxnRecords::Unknown, now);
+            self.keep_unfinished(id, &txn, LostStage::Restored, &|_| TxnRecords::Unknown, now);
         }
         let new = if is_in(Bug::RestoreOnlyRaisesEpoch) {
             Producer { epoch: old.epoch.saturating_add(1), ..old }
         } else {
             Producer { id: self.allocate_producer_id(), epoch: 0 }
         };
-        let next = Txn {
+        let next = TxnMetadata {
             producer: new,
             last_epoch: -1,
             previous_producer_id: -1,
@@ -98,7 +98,7 @@ impl CoordinatorState {
         };
         self.put_txn(id, next);
         self.record_fenced(id);
-        Ok(Replaced { old, new, aborted })
+        Ok(ReplacedProducer { old, new, aborted })
     }
 
     /// Returns the topics that the topologies of streams groups have as changelogs.

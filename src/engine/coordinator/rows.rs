@@ -7,13 +7,13 @@ use super::history::HistoryRow;
 use super::offsets::StoredOffset;
 use crate::access::{Acl, DeclaredAccess, SaltSecret, ScramCredential, ScramMechanism};
 use crate::catalog::TopicSettings;
-use crate::client_metrics::Subscription;
+use crate::client_metrics::MetricsSubscription;
 use crate::group::GroupOverrides;
 use crate::group::share::WindowRow;
-use crate::quota::{Entity, Rates};
+use crate::quota::{QuotaEntity, QuotaRates};
 use crate::txn::end::PendingMarkers;
 use crate::txn::lost::UnfinishedTxn;
-use crate::txn::{StagedOffset, Txn};
+use crate::txn::{StagedOffset, TxnMetadata};
 use crate::{GroupId, MemberId, Offset, PartitionId, SortedMap, SortedSet, TopicId, TransactionalId};
 
 /// Counters for ids that are never reused.
@@ -80,7 +80,7 @@ pub enum RowKey {
     DeclaredAccess,
     /// The value in force of a setting that deletes data, by the setting's key.
     Lifetime(String),
-    Quota(Entity),
+    Quota(QuotaEntity),
     /// A subscription to client metrics, by name.
     Subscription(String),
 }
@@ -101,7 +101,7 @@ pub enum RowValue {
     Offset(StoredOffset),
     Window(WindowRow),
     /// A transactional id. Its staged offsets are separate rows.
-    Txn(Txn),
+    Txn(TxnMetadata),
     Client(LastClient),
     /// An offset staged by an open transaction.
     Pending(StagedOffset),
@@ -115,18 +115,18 @@ pub enum RowValue {
     SaltSecret(SaltSecret),
     DeclaredAccess(DeclaredAccess),
     Lifetime(String),
-    Quota(Rates),
-    Subscription(Arc<Subscription>),
+    Quota(QuotaRates),
+    Subscription(Arc<MetricsSubscription>),
 }
 
 /// The changes of one turn.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
-pub struct Rows {
+pub struct ChangedRows {
     unstaged: SortedSet<TransactionalId>,
     changes: SortedMap<RowKey, Option<RowValue>>,
 }
 
-impl Rows {
+impl ChangedRows {
     /// Writes a row, or deletes it if `value` is `None`.
     pub fn put(&mut self, key: RowKey, value: Option<RowValue>) {
         self.changes.insert(key, value);

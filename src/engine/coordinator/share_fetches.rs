@@ -7,12 +7,12 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::CoordinatorState;
-use super::dead_letters::Buried;
+use super::dead_letters::BuriedRecords;
 use super::offsets::OffsetKey;
 use super::share_ranges::Growth;
 use crate::group::share::{
-    AckBatch, Acquired, Allowance, Offer, Position, SessionEpoch, SessionKey, SessionView, ShareSession, Tally, Ticket,
-    Window,
+    AckBatch, AcquireAllowance, AcquiredRange, DeliveryTally, SessionEpoch, SessionKey, SessionView, ShareFetchTicket,
+    ShareOffer, SharePosition, ShareSession, ShareWindow,
 };
 use crate::group::{GroupConfig, GroupSettings};
 use crate::known_bugs::{Bug, is_in};
@@ -34,10 +34,10 @@ pub struct SessionRequest {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Begun {
+pub struct BegunShareFetch {
     /// A result for each partition with acknowledgments, in request order.
     pub acks: Vec<Result<(), Refusal>>,
-    pub ticket: Ticket,
+    pub ticket: ShareFetchTicket,
     pub view: SessionView,
 }
 
@@ -46,8 +46,8 @@ pub struct Begun {
 pub struct ShareEffects {
     /// The parked requests that have lost their session, or whose view was out of date when they arrived.
     pub woken: Vec<ReplyTo>,
-    pub tallies: Vec<Tally>,
-    pub buried: Vec<(OffsetKey, Buried)>,
+    pub tallies: Vec<DeliveryTally>,
+    pub buried: Vec<(OffsetKey, BuriedRecords)>,
 }
 
 /// The surroundings and the effects of one step.
@@ -60,7 +60,11 @@ pub struct ShareTurn<'a> {
 impl CoordinatorState {
     /// Checks and updates the session, and applies the acknowledgments. Each partition's are applied entirely or not at
     /// all, and have one result.
-    pub fn share_request(&mut self, request: &SessionRequest, turn: &mut ShareTurn<'_>) -> Result<Begun, Refusal> {
+    pub fn share_request(
+        &mut self,
+        request: &SessionRequest,
+        turn: &mut ShareTurn<'_>,
+    ) -> Result<BegunShareFetch, Refusal> {
         let ticket = self.next_order();
         let SessionRequest { key, epoch, connection, acks, .. } = request;
         let next = match (*epoch, self.share_sessions.get(key)) {
@@ -87,8 +91,8 @@ impl CoordinatorState {
             turn.effects.woken.extend(next.parked.take().map(|parked| parked.to));
             self.share_sessions.put(key.clone(), next);
         }
-        let ticket = Ticket { key: key.clone(), number: ticket };
-        Ok(Begun { acks, view: self.session_view(&ticket, turn.broker), ticket })
+        let ticket = ShareFetchTicket { key: key.clone(), number: ticket };
+        Ok(BegunShareFetch { acks, view: self.session_view(&ticket, turn.broker), ticket })
     }
 
     fn with_parts(
@@ -137,12 +141,18 @@ impl CoordinatorState {
     pub fn expire_locks(&mut self, key: &OffsetKey, turn: &mut ShareTurn<'_>) {
         let Some(mut window) = self.windows.get(key).cloned() else { return };
         let tally = window.expire(&self.group_settings(&key.group, turn.broker), turn.now);
-        if tally != Tally::default() {
+        if tally != DeliveryTally::default() {
             self.finish_deliveries(key.clone(), window, tally, turn);
         }
     }
 
-    fn finish_deliveries(&mut self, key: OffsetKey, mut window: Window, tally: Tally, turn: &mut ShareTurn<'_>) {
+    fn finish_deliveries(
+        &mut self,
+        key: OffsetKey,
+        mut window: ShareWindow,
+        tally: DeliveryTally,
+        turn: &mut ShareTurn<'_>,
+    ) {
         self.drop_unaddressed(&key, &mut window, turn);
         turn.effects.tallies.push(tally);
         if is_in(Bug::AcknowledgmentNotStored) {
@@ -172,12 +182,12 @@ impl CoordinatorState {
         }
     }
 
-    pub(super) fn session_of(&self, ticket: &Ticket) -> Option<&ShareSession> {
+    pub(super) fn session_of(&self, ticket: &ShareFetchTicket) -> Option<&ShareSession> {
         self.share_sessions.get(&ticket.key).filter(|session| session.ticket == ticket.number)
     }
 
     /// A request that has lost its session gets no positions.
-    pub fn session_view(&self, ticket: &Ticket, broker: &GroupConfig) -> SessionView {
+    pub fn session_view(&self, ticket: &ShareFetchTicket, broker: &GroupConfig) -> SessionView {
         let key = &ticket.key;
         let settings = self.group_settings(&key.group, broker);
         let parts = self.session_of(ticket).into_iter().flat_map(|session| session.parts.iter());
@@ -188,27 +198,27 @@ impl CoordinatorState {
         SessionView { settings, positions }
     }
 
-    pub(super) fn position(&self, key: &OffsetKey, settings: &GroupSettings) -> Position {
+    pub(super) fn position(&self, key: &OffsetKey, settings: &GroupSettings) -> SharePosition {
         match self.windows.get(key) {
-            Some(window) if self.is_cramped(key, window) => Position::Blocked,
+            Some(window) if self.is_cramped(key, window) => SharePosition::Blocked,
             Some(window) => window.position(settings),
-            None if self.share_group(&key.group).is_ok() => Position::Unstarted,
-            None => Position::Blocked,
+            None if self.share_group(&key.group).is_ok() => SharePosition::Unstarted,
+            None => SharePosition::Blocked,
         }
     }
 
     /// Locks what is still available of each offer. The results keep the order of the offers.
     pub fn acquire(
         &mut self,
-        ticket: &Ticket,
-        offers: &[(PartitionId, Offer)],
-        mut allowance: Allowance,
+        ticket: &ShareFetchTicket,
+        offers: &[(PartitionId, ShareOffer)],
+        mut allowance: AcquireAllowance,
         turn: &mut ShareTurn<'_>,
-    ) -> Vec<Vec<Acquired>> {
+    ) -> Vec<Vec<AcquiredRange>> {
         let SessionKey { group, member } = &ticket.key;
         let settings = self.group_settings(group, turn.broker);
         let has_session = self.session_of(ticket).is_some();
-        let acquire = |(part, offer): &(PartitionId, Offer)| {
+        let acquire = |(part, offer): &(PartitionId, ShareOffer)| {
             let key = OffsetKey { group: group.clone(), part: *part };
             let Some(known) = self.windows.get(&key).filter(|_| has_session) else { return Vec::new() };
             let start = known.start();
@@ -231,7 +241,7 @@ impl CoordinatorState {
             if window.start() == start {
                 self.put_window(key, Some(window));
             } else {
-                self.finish_deliveries(key, window, Tally::default(), turn);
+                self.finish_deliveries(key, window, DeliveryTally::default(), turn);
             }
             acquired
         };

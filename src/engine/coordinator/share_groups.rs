@@ -13,7 +13,7 @@ use crate::fetch::Isolation;
 use crate::group::consumer::HeartbeatReply;
 use crate::group::epochs::HeartbeatError;
 use crate::group::share::{
-    Position, ShareContext, ShareGroup, ShareHeartbeat, ShareStep, Window, WindowRow, WindowView, is_valid_id,
+    ShareContext, ShareGroup, ShareHeartbeat, SharePosition, ShareStep, ShareWindow, WindowRow, WindowView, is_valid_id,
 };
 use crate::group::{AnyGroup, GroupConfig};
 use crate::log::restore_gaps::UnusedOffsets;
@@ -42,9 +42,9 @@ const MAX_LISTED_LOCKS: usize = 1_000;
 
 /// A start offset for a partition that has none, or the end of a log that the group's position is beyond.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Placement {
+pub struct WindowPlacement {
     pub part: PartitionId,
-    pub seen: Position,
+    pub seen: SharePosition,
     pub offset: Offset,
 }
 
@@ -95,7 +95,7 @@ impl CoordinatorState {
         windows.map(|(part, window)| (part, self.progress_of(id, window, broker))).collect()
     }
 
-    pub(super) fn progress_of(&self, id: &GroupId, window: &Window, broker: &GroupConfig) -> ShareProgress {
+    pub(super) fn progress_of(&self, id: &GroupId, window: &ShareWindow, broker: &GroupConfig) -> ShareProgress {
         ShareProgress {
             start: window.start(),
             done: window.done(),
@@ -106,7 +106,7 @@ impl CoordinatorState {
     /// Returns what the group has in flight and has given up.
     pub fn window_views(&self, id: &GroupId) -> Vec<(PartitionId, WindowView)> {
         let mut room = MAX_LISTED_LOCKS;
-        let view = |(part, window): (PartitionId, &Window)| {
+        let view = |(part, window): (PartitionId, &ShareWindow)| {
             let view = window.view(room);
             room = room.saturating_sub(view.locks.len());
             (part, view)
@@ -137,23 +137,23 @@ impl CoordinatorState {
             self.groups.put(id.clone(), AnyGroup::Share(ShareGroup::default()));
         }
         for (part, start) in starts {
-            self.store_window(OffsetKey { group: id.clone(), part: *part }, Window::starting_at(*start), now);
+            self.store_window(OffsetKey { group: id.clone(), part: *part }, ShareWindow::starting_at(*start), now);
         }
         Ok(())
     }
 
     /// Moves the group to where a ShareFetch has found that it must continue, unless another one has come first. A
     /// partition for which there is no memory stays without a start offset.
-    pub fn place_windows(&mut self, id: &GroupId, placements: &[Placement], broker: &GroupConfig, now: Now) {
+    pub fn place_windows(&mut self, id: &GroupId, placements: &[WindowPlacement], broker: &GroupConfig, now: Now) {
         let settings = self.group_settings(id, broker);
-        for Placement { part, seen, offset } in placements {
+        for WindowPlacement { part, seen, offset } in placements {
             let key = OffsetKey { group: id.clone(), part: *part };
             if self.position(&key, &settings) == *seen {
                 let known = self.windows.get(&key).map(|window| window.cut_at(*offset));
                 if known.is_none() && self.admit(StateKind::Offsets, window_bytes(id), id.as_str()).is_err() {
                     continue;
                 }
-                self.store_window(key, known.unwrap_or_else(|| Window::starting_at(*offset)), now);
+                self.store_window(key, known.unwrap_or_else(|| ShareWindow::starting_at(*offset)), now);
             }
         }
     }
@@ -169,7 +169,7 @@ impl CoordinatorState {
         if self.share_group(id)?.is_empty() { Ok(()) } else { Err(Refusal::NonEmptyGroup) }
     }
 
-    pub(super) fn windows_of<'a>(&'a self, id: &'a GroupId) -> impl Iterator<Item = (PartitionId, &'a Window)> {
+    pub(super) fn windows_of<'a>(&'a self, id: &'a GroupId) -> impl Iterator<Item = (PartitionId, &'a ShareWindow)> {
         let windows = self
             .windows
             .range(OffsetKey { group: id.clone(), part: PartitionId(i64::MIN) }, move |key| key.group == *id);
@@ -177,7 +177,7 @@ impl CoordinatorState {
     }
 
     /// A partition that was deleted since the request looked it up gets no window, and loses one that is left.
-    pub(super) fn store_window(&mut self, key: OffsetKey, mut window: Window, now: Now) {
+    pub(super) fn store_window(&mut self, key: OffsetKey, mut window: ShareWindow, now: Now) {
         if self.has_part(key.part) {
             self.rows.put(RowKey::Window(key.group.clone(), key.part), Some(RowValue::Window(window.store(now))));
             self.put_window(key, Some(window));
@@ -210,7 +210,7 @@ impl CoordinatorState {
                 continue;
             }
             self.groups.put(id.clone(), AnyGroup::Share(ShareGroup::default()));
-            self.put_window(OffsetKey { group: id, part }, Some(Window::from_row(row)));
+            self.put_window(OffsetKey { group: id, part }, Some(ShareWindow::from_row(row)));
         }
     }
 }

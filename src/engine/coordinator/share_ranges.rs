@@ -6,9 +6,9 @@
 use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use crate::GroupId;
-use crate::group::share::Window;
+use crate::group::share::ShareWindow;
 
-/// All windows together may have this many [fragments](Window::fragments), times `share_limit_factor`. Each takes about
+/// All windows together may have this many [fragments](ShareWindow::fragments), times `share_limit_factor`. Each takes about
 /// 100 bytes.
 const FRAGMENTS: usize = 1 << 15;
 /// `share_limit_factor` is `groups.max_groups` divided by this, which is the default of a broker with 64 MiB.
@@ -27,9 +27,9 @@ pub(super) enum Growth {
 
 impl CoordinatorState {
     /// Replaces or removes a window in memory.
-    pub(super) fn put_window(&mut self, key: OffsetKey, window: Option<Window>) {
-        let before = self.windows.get(&key).map_or(0, Window::fragments);
-        let after = window.as_ref().map_or(0, Window::fragments);
+    pub(super) fn put_window(&mut self, key: OffsetKey, window: Option<ShareWindow>) {
+        let before = self.windows.get(&key).map_or(0, ShareWindow::fragments);
+        let after = window.as_ref().map_or(0, ShareWindow::fragments);
         for owner in [None, Some(key.group.clone())].into_iter().filter(|_| before != after) {
             match self.fragments_of(&owner).saturating_sub(before).saturating_add(after) {
                 0 => self.fragments.remove(owner),
@@ -44,7 +44,7 @@ impl CoordinatorState {
 
     /// Whether the window may have this many fragments. One that does not grow always may.
     pub(super) fn has_room(&self, key: &OffsetKey, fragments: usize, growth: Growth) -> bool {
-        let more = fragments.saturating_sub(self.windows.get(key).map_or(0, Window::fragments));
+        let more = fragments.saturating_sub(self.windows.get(key).map_or(0, ShareWindow::fragments));
         if more == 0 {
             return true;
         }
@@ -57,7 +57,7 @@ impl CoordinatorState {
     }
 
     /// Whether the window must wait for its locks to end, or for ranges to become free, before it takes in a batch.
-    pub(super) fn is_cramped(&self, key: &OffsetKey, window: &Window) -> bool {
+    pub(super) fn is_cramped(&self, key: &OffsetKey, window: &ShareWindow) -> bool {
         !self.has_room(key, window.fragments_with(RUNS_OF_A_BATCH), Growth::Fetch) && window.deadline().is_some()
     }
 

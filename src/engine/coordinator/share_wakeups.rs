@@ -10,7 +10,7 @@ use super::offsets::OffsetKey;
 use super::share_fetches::ShareTurn;
 use crate::group::GroupConfig;
 use crate::group::share::SessionKey;
-use crate::group::share::{Parked, Position, SessionView, ShareSession, Ticket};
+use crate::group::share::{ParkedShareFetch, SessionView, ShareFetchTicket, SharePosition, ShareSession};
 use crate::known_bugs::{Bug, is_in};
 use crate::{GroupId, PartitionId, ReplyTo, SortedSet};
 
@@ -27,18 +27,18 @@ impl CoordinatorState {
     /// Parks a ShareFetch, or wakes it at once if the view is no longer the one that it has `seen`.
     pub fn park_share_fetch(
         &mut self,
-        ticket: &Ticket,
+        ticket: &ShareFetchTicket,
         seen: &Arc<SessionView>,
         to: ReplyTo,
         turn: &mut ShareTurn<'_>,
     ) {
         let session = self.session_of(ticket).filter(|_| self.session_view(ticket, turn.broker) == **seen);
         let Some(mut session) = session.cloned() else { return turn.effects.woken.push(to) };
-        let earlier = session.parked.replace(Parked { to, seen: Arc::clone(seen) });
+        let earlier = session.parked.replace(ParkedShareFetch { to, seen: Arc::clone(seen) });
         turn.effects.woken.extend(earlier.map(|earlier| earlier.to));
         self.share_sessions.put(ticket.key.clone(), session);
         // A window that is blocked by its locks may lack ranges by the time that they end.
-        if seen.positions.iter().any(|(_, position)| *position == Position::Blocked) {
+        if seen.positions.iter().any(|(_, position)| *position == SharePosition::Blocked) {
             self.wakeups.cramped.insert(ticket.key.group.clone());
         }
     }
@@ -61,13 +61,16 @@ impl CoordinatorState {
             let mut outdated = Vec::new();
             let mut position = None;
             for (key, session) in sessions {
-                let Some(Parked { to, seen }) = &session.parked else { continue };
+                let Some(ParkedShareFetch { to, seen }) = &session.parked else { continue };
                 let is_current = match part {
                     Some(part) => seen.position(part).is_none_or(|seen| {
                         seen == *position
                             .get_or_insert_with(|| self.position(&OffsetKey { group: group.clone(), part }, &settings))
                     }),
-                    None => self.session_view(&Ticket { key: key.clone(), number: session.ticket }, broker) == **seen,
+                    None => {
+                        self.session_view(&ShareFetchTicket { key: key.clone(), number: session.ticket }, broker)
+                            == **seen
+                    }
                 };
                 if !is_current {
                     woken.push(*to);

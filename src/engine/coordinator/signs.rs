@@ -4,10 +4,10 @@
 use super::clients::TxnClient;
 use super::offsets::{GroupProgress, Mover};
 use super::{CoordinatorState, OffsetKey};
-use crate::activity::{ClientIdentity, Rewind};
+use crate::activity::{ClientIdentity, ConsumerRewind};
 use crate::group::{AnyGroup, AwaitedMember, GroupDescription};
 use crate::quirks::DEFAULT_CLIENT_IDS;
-use crate::txn::Ongoing;
+use crate::txn::OngoingTxn;
 use crate::{GroupId, Now, PartitionId, SortedMap, SortedSet, TransactionalId};
 
 /// An offset that has moved within this time shows progress.
@@ -20,7 +20,7 @@ const RUN_ENDS_MS: i64 = 360_000;
 const MAX_NOTED_PARTS: usize = 16;
 
 #[derive(Debug, Clone, Default)]
-pub struct Signs {
+pub struct GroupSigns {
     pub(super) waits: Vec<AwaitedMember>,
     /// The partitions whose offsets have gone forward lately.
     pub(super) moving: SortedSet<PartitionId>,
@@ -31,7 +31,7 @@ pub struct Signs {
     /// The aborts of a producer that has the client id and the host of a member.
     pub(super) aborts_of_client: Option<AbortRun>,
     /// The offsets to which consumers with the client id and the host of a member keep going back.
-    pub(super) rewinds: SortedMap<PartitionId, Rewind>,
+    pub(super) rewinds: SortedMap<PartitionId, ConsumerRewind>,
     /// The partitions with a committed offset that have been in a transaction.
     pub(super) with_markers: SortedSet<PartitionId>,
 }
@@ -62,7 +62,7 @@ impl AbortRun {
 
 impl GroupProgress {
     /// Adds what the connections of its members show. A Fetch names no group.
-    pub fn note_rewinds(&mut self, clients: &[(ClientIdentity, Vec<Rewind>)]) {
+    pub fn note_rewinds(&mut self, clients: &[(ClientIdentity, Vec<ConsumerRewind>)]) {
         for (client, rewinds) in clients {
             let mut members = self.description.members.iter();
             if !members
@@ -87,7 +87,7 @@ impl GroupProgress {
 
 impl CoordinatorState {
     /// Counts an abort that is stored. `aborted` is the transaction as it was open.
-    pub fn count_abort(&mut self, id: &TransactionalId, aborted: &Ongoing, now: Now) {
+    pub fn count_abort(&mut self, id: &TransactionalId, aborted: &OngoingTxn, now: Now) {
         // An abort with offsets says itself which group it concerns.
         if aborted.staged.is_empty() {
             let run = AbortRun::after(self.observed.id_aborts.get(id), id, now);
@@ -120,8 +120,8 @@ impl CoordinatorState {
         description: &GroupDescription,
         aborting_ids: &SortedMap<&TransactionalId, &AbortRun>,
         now: Now,
-    ) -> Signs {
-        let mut signs = Signs { waits: group.waits(now), ..Signs::default() };
+    ) -> GroupSigns {
+        let mut signs = GroupSigns { waits: group.waits(now), ..GroupSigns::default() };
         let is_recent = |wall_ms: i64| wall_ms > 0 && now.wall_ms.saturating_sub(wall_ms) < PROGRESS_MS;
         for (part, stored) in self.stored_offsets(id) {
             // An operator's reset is no progress of the members.

@@ -5,19 +5,24 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
 use crate::Refusal;
-use crate::catalog::{CatalogError, Change};
+use crate::catalog::{CatalogError, ConfigChange};
 use crate::client_metrics::MAX_SUBSCRIPTIONS;
 
 const MAX_NAME_BYTES: usize = 255;
 
 impl CoordinatorState {
     /// Applies or only validates a change. A subscription exists for as long as it has a config.
-    pub fn alter_subscription(&mut self, name: &str, change: &Change, validate_only: bool) -> Result<(), CatalogError> {
+    pub fn alter_subscription(
+        &mut self,
+        name: &str,
+        change: &ConfigChange,
+        validate_only: bool,
+    ) -> Result<(), CatalogError> {
         let subscriptions = &self.access().subscriptions;
         let before = subscriptions.get(name);
         let base = match change {
-            Change::Keys(_) => Arc::clone(&before),
-            Change::All(_) => Arc::default(),
+            ConfigChange::Keys(_) => Arc::clone(&before),
+            ConfigChange::All(_) => Arc::default(),
         };
         let after = Arc::new(base.altered(change.alterations()?)?);
         if after == before {

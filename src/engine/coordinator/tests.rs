@@ -17,13 +17,13 @@ use super::offsets::OffsetLookup;
 use super::recover::LoadedRows;
 use super::transactions::InitOutcome;
 use super::*;
-use crate::catalog::{BrokerLevels, Case, CreateTopic, Defaults, Replication};
+use crate::catalog::{BrokerLevels, CreateTopic, NameCase, ReplicationPolicy, TopicDefaults};
 use crate::group::GroupConfig;
 use crate::txn::end::EndCause;
 use crate::txn::end::MarkerState;
-use crate::txn::end::Resolution;
+use crate::txn::end::TxnResolution;
 use crate::txn::init::InitRequest;
-use crate::txn::{Addition, ConsumerOffset, TxnClaim};
+use crate::txn::{ConsumerOffset, TxnAddition, TxnClaim};
 use crate::{MemberClaim, Now, Offset, Outcome, Producer, SortedMap, SortedSet, TopicId};
 
 const P: PartitionId = PartitionId(0);
@@ -71,13 +71,13 @@ impl Bench {
     }
 
     fn topic(&mut self, name: &str, partitions: i32) -> Vec<PartitionId> {
-        let defaults = Defaults {
+        let defaults = TopicDefaults {
             has_history: true,
             partitions: 1,
             node_id: 1,
-            replication: Replication::Refuse,
+            replication: ReplicationPolicy::Refuse,
             levels: BrokerLevels::default(),
-            case: Case::Distinguished,
+            case: NameCase::Distinguished,
         };
         let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
         let planned = self.coordinator.catalog().check_create(&spec, &defaults).expect("a good topic");
@@ -107,10 +107,10 @@ impl Bench {
     fn add(&mut self, id: &str, producer: Producer, parts: &[PartitionId], groups: &[&str]) -> u64 {
         let id = TransactionalId::from(id);
         let claimed = TxnClaim { id: &id, producer };
-        let parts = Addition::of_parts(parts.iter().copied());
+        let parts = TxnAddition::of_parts(parts.iter().copied());
         let mut number = self.coordinator.add_to_txn(claimed, &parts, now(self.ms)).unwrap().number;
         for group in groups {
-            let group = Addition::Group((*group).into());
+            let group = TxnAddition::Group((*group).into());
             number = self.coordinator.add_to_txn(claimed, &group, now(self.ms)).unwrap().number;
         }
         self.coordinator.commit();
@@ -146,7 +146,13 @@ impl Bench {
     ) -> Option<u64> {
         let decision_id = self
             .coordinator
-            .decide(&id.into(), number, Resolution::classic(outcome, cause), &|part| *sealed.get(&part)?, now(self.ms))
+            .decide(
+                &id.into(),
+                number,
+                TxnResolution::classic(outcome, cause),
+                &|part| *sealed.get(&part)?,
+                now(self.ms),
+            )
             .unwrap();
         self.coordinator.commit();
         decision_id

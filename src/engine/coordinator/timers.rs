@@ -2,12 +2,12 @@
 
 use super::CoordinatorState;
 use super::offsets::OffsetKey;
-use crate::txn::Txn;
+use crate::txn::TxnMetadata;
 use crate::txn::end::PendingMarkers;
 use crate::{GroupId, SortedMap, SortedSet, TransactionalId};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Timer {
+pub enum CoordinatorTimer {
     /// The timeout of an open transaction.
     Txn(TransactionalId),
     /// The next retry or timeout of a decision's pending markers, by decision id.
@@ -26,7 +26,7 @@ pub(super) struct Timers {
     pub(super) markers: Deadlines<u64>,
     /// The decisions whose deadline may have moved with the progress of a marker.
     pub(super) moved_markers: SortedMap<u64, ()>,
-    pub(super) groups: Deadlines<Timer>,
+    pub(super) groups: Deadlines<CoordinatorTimer>,
 }
 
 #[derive(Debug)]
@@ -64,7 +64,12 @@ fn earliest<K>(by_time: &SortedSet<(i64, K)>) -> Option<i64> {
 
 impl Timers {
     /// `before` must be the committed row, if its timer may be set.
-    pub(super) fn change_txn(&mut self, id: &TransactionalId, before: Option<&Txn>, after: Option<&Txn>) {
+    pub(super) fn change_txn(
+        &mut self,
+        id: &TransactionalId,
+        before: Option<&TxnMetadata>,
+        after: Option<&TxnMetadata>,
+    ) {
         let [before, after] = [before, after].map(|txn| txn?.deadline_mono_ms());
         before.filter(|_| before != after).map(|at| self.txns.remove(&(at, id.clone())));
         after.map(|at| self.txns.insert((at, id.clone())));
@@ -84,13 +89,13 @@ impl CoordinatorState {
     }
 
     /// Returns the expired timers without clearing them. A timer stays due until its state changes.
-    pub fn due(&self, now_mono_ms: i64) -> Vec<Timer> {
+    pub fn due(&self, now_mono_ms: i64) -> Vec<CoordinatorTimer> {
         if self.deadline_mono_ms().is_none_or(|at| at > now_mono_ms) {
             return Vec::new();
         }
-        let txns = due(&self.timers.txns, now_mono_ms).cloned().map(Timer::Txn);
+        let txns = due(&self.timers.txns, now_mono_ms).cloned().map(CoordinatorTimer::Txn);
         let groups = due(&self.timers.groups.by_time, now_mono_ms).cloned();
-        txns.chain(self.due_decisions(now_mono_ms).map(Timer::Markers)).chain(groups).collect()
+        txns.chain(self.due_decisions(now_mono_ms).map(CoordinatorTimer::Markers)).chain(groups).collect()
     }
 
     /// Returns the decision ids among [`Self::due`].
@@ -100,7 +105,7 @@ impl CoordinatorState {
 
     /// Reschedules the timer of a group or of its locks, whose step could not be stored. A later change of its state
     /// overrides this.
-    pub fn postpone(&mut self, timer: Timer, at_mono_ms: i64) {
+    pub fn postpone(&mut self, timer: CoordinatorTimer, at_mono_ms: i64) {
         self.timers.groups.set(timer, Some(at_mono_ms));
     }
 
@@ -112,11 +117,11 @@ impl CoordinatorState {
     }
 
     #[cfg(test)]
-    pub(crate) fn timer_deadline(&self, timer: &Timer) -> Option<i64> {
+    pub(crate) fn timer_deadline(&self, timer: &CoordinatorTimer) -> Option<i64> {
         match timer {
-            Timer::Txn(id) => self.timers.txns.iter().find(|(_, known)| known == id).map(|(at, _)| *at),
-            Timer::Markers(decision_id) => self.timers.markers.by_key.get(decision_id).copied(),
-            Timer::Group(_) | Timer::Locks(_) => self.timers.groups.by_key.get(timer).copied(),
+            CoordinatorTimer::Txn(id) => self.timers.txns.iter().find(|(_, known)| known == id).map(|(at, _)| *at),
+            CoordinatorTimer::Markers(decision_id) => self.timers.markers.by_key.get(decision_id).copied(),
+            CoordinatorTimer::Group(_) | CoordinatorTimer::Locks(_) => self.timers.groups.by_key.get(timer).copied(),
         }
     }
 }

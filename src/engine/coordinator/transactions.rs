@@ -16,14 +16,16 @@ use super::memory::{StateKind, id_bytes, open_bytes, staged_bytes};
 use super::offsets::{LastMove, Mover, OffsetKey, OffsetMask, StoredOffset, moved_wall_ms};
 use super::rows::{IdCounters, RowKey, RowValue};
 use super::{CoordinatorState, LimitKind, PRODUCER_ID_BLOCK};
-use crate::group::{Group, commit_to_unknown};
+use crate::group::{ClassicGroup, commit_to_unknown};
 use crate::known_bugs::{Bug, is_in};
 use crate::partition::TxnProtocol;
 use crate::txn::end::{
-    EndCheck, MarkerState, PendingMarker, PendingMarkers, Resolution, check_end, check_end_by_epoch, end,
+    EndCheck, MarkerState, PendingMarker, PendingMarkers, TxnResolution, check_end, check_end_by_epoch, end,
 };
 use crate::txn::init::{InitRequest, InitStep, init};
-use crate::txn::{Addition, ConsumerOffset, LAST_EPOCH, Ongoing, Overtaken, StagedOffset, Txn, TxnClaim, TxnState};
+use crate::txn::{
+    ConsumerOffset, LAST_EPOCH, OngoingTxn, OvertakenOffset, StagedOffset, TxnAddition, TxnClaim, TxnMetadata, TxnState,
+};
 use crate::{
     GroupId, MemberClaim, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId,
 };
@@ -88,7 +90,7 @@ impl CoordinatorState {
                 Ok(InitOutcome::Ready(producer))
             }
             InitStep::AbortFirst => {
-                let number = before.as_ref().and_then(Txn::ongoing).map_or(0, |ongoing| ongoing.number);
+                let number = before.as_ref().and_then(TxnMetadata::ongoing).map_or(0, |ongoing| ongoing.number);
                 Ok(InitOutcome::AbortFirst { number })
             }
         }
@@ -138,7 +140,7 @@ impl CoordinatorState {
     pub fn add_to_txn(
         &mut self,
         claimed: TxnClaim<'_>,
-        addition: &Addition,
+        addition: &TxnAddition,
         now: Now,
     ) -> Result<AddedPartitions, Refusal> {
         let TxnClaim { id, producer } = claimed;
@@ -218,7 +220,7 @@ impl CoordinatorState {
         claim: &MemberClaim,
         offsets: &[(PartitionId, ConsumerOffset)],
         now: Now,
-    ) -> Result<Option<Group>, Refusal> {
+    ) -> Result<Option<ClassicGroup>, Refusal> {
         self.may_stage(claimed, group_id)?;
         match self.groups.get(group_id) {
             Some(group) => group.may_stage(claim, offsets.iter().map(|(part, _)| *part), self.catalog()).map(|()| None),
@@ -258,7 +260,7 @@ impl CoordinatorState {
                 None => self.add_pending(&key),
                 // The new offset replaces a later plain commit like any other write, but an abort must still go back.
                 Some(replaced) => {
-                    let kept = |earlier| Box::new(Overtaken { earlier: Some(earlier), later: None });
+                    let kept = |earlier| Box::new(OvertakenOffset { earlier: Some(earlier), later: None });
                     offset.overtaken = replaced.earlier_commit().map(kept);
                 }
             }
@@ -350,7 +352,7 @@ impl CoordinatorState {
         &mut self,
         id: &TransactionalId,
         number: u64,
-        resolution: Resolution,
+        resolution: TxnResolution,
         sealed: &dyn Fn(PartitionId) -> Option<Offset>,
         now: Now,
     ) -> Result<Option<u64>, Refusal> {
@@ -523,19 +525,19 @@ impl CoordinatorState {
 /// Access to transactions and decisions.
 impl CoordinatorState {
     /// Looks up an id for a producer's request. An unknown or expired id gets `InvalidProducerIdMapping` (T-212 row 3).
-    pub fn txn(&self, id: &TransactionalId) -> Result<&Txn, Refusal> {
+    pub fn txn(&self, id: &TransactionalId) -> Result<&TxnMetadata, Refusal> {
         if id.is_empty() {
             return Err(Refusal::InvalidRequest);
         }
         self.txns.get(id).ok_or(Refusal::InvalidProducerIdMapping)
     }
 
-    pub(super) fn put_txn(&mut self, id: &TransactionalId, next: Txn) {
+    pub(super) fn put_txn(&mut self, id: &TransactionalId, next: TxnMetadata) {
         self.replace_txn(id, self.txns.get(id).map(|txn| txn.producer.id), next);
     }
 
     /// `before` is the id's producer id so far.
-    fn replace_txn(&mut self, id: &TransactionalId, before: Option<i64>, next: Txn) {
+    fn replace_txn(&mut self, id: &TransactionalId, before: Option<i64>, next: TxnMetadata) {
         if before != Some(next.producer.id) {
             if let Some(before) = before {
                 self.owners.remove(before);
@@ -551,7 +553,7 @@ impl CoordinatorState {
         self.owners.get(&producer_id)
     }
 
-    pub fn open_transactions(&self) -> impl Iterator<Item = (&TransactionalId, &Txn, &Ongoing)> {
+    pub fn open_transactions(&self) -> impl Iterator<Item = (&TransactionalId, &TxnMetadata, &OngoingTxn)> {
         self.txns.iter().filter_map(|(id, txn)| txn.ongoing().map(|ongoing| (id, txn, ongoing)))
     }
 

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use super::rows::{RowKey, RowValue};
 use super::{CoordinatorState, OffsetKey, ReachedLimit};
 use crate::known_bugs::{Bug, is_in};
-use crate::layered::Layered;
-use crate::txn::lost::{AbortedOffset, Stage, TxnRecords, UnfinishedTxn, replay_id, replayed_by};
-use crate::txn::{Txn, TxnClaim, TxnState};
+use crate::layered::LayeredMap;
+use crate::txn::lost::{AbortedOffset, LostStage, TxnRecords, UnfinishedTxn, replay_id, replayed_by};
+use crate::txn::{TxnClaim, TxnMetadata, TxnState};
 use crate::{Now, Offset, PartitionId, Producer, Refusal, SortedMap, TransactionalId};
 
 /// They may take one part in this many of `memory.state_bytes`, beside the state that it limits.
@@ -17,18 +17,18 @@ const SHARE: usize = 16;
 
 /// A kept transaction and its number, which is higher than those of earlier ones.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Numbered {
+pub struct NumberedTxn {
     pub number: u64,
     pub txn: Arc<UnfinishedTxn>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Unfinished {
-    all: Layered<u64, Arc<UnfinishedTxn>>,
-    by_producer: Layered<Producer, u64>,
+    all: LayeredMap<u64, Arc<UnfinishedTxn>>,
+    by_producer: LayeredMap<Producer, u64>,
     /// Each of their offsets, with their number.
-    by_offset: Layered<(OffsetKey, Offset, u64), ()>,
-    bytes: Layered<(), usize>,
+    by_offset: LayeredMap<(OffsetKey, Offset, u64), ()>,
+    bytes: LayeredMap<(), usize>,
     /// For each rank, a number below which none has that rank, so that the search for one to evict begins there.
     evict_from: SortedMap<Rank, u64>,
     /// The offset below which compaction has removed all aborted records, as the cleaner has reported it in this run.
@@ -125,8 +125,8 @@ impl CoordinatorState {
     pub fn keep_unfinished(
         &mut self,
         id: &TransactionalId,
-        before: &Txn,
-        stage: Stage,
+        before: &TxnMetadata,
+        stage: LostStage,
         records: &dyn Fn(PartitionId) -> TxnRecords,
         now: Now,
     ) {
@@ -189,19 +189,21 @@ impl CoordinatorState {
 
     /// Handles a commit that is refused. If a timeout or an operator has aborted its transaction, the commit is lost, and is
     /// returned the first time (T-621).
-    pub fn note_refused_commit(&mut self, claimed: TxnClaim<'_>, now: Now) -> Option<Numbered> {
+    pub fn note_refused_commit(&mut self, claimed: TxnClaim<'_>, now: Now) -> Option<NumberedTxn> {
         let number = *self.unfinished.by_producer.get(&claimed.producer)?;
-        let txn =
-            self.unfinished(number).filter(|txn| txn.id == *claimed.id && matches!(txn.stage, Stage::Aborted(_)))?;
+        let txn = self
+            .unfinished(number)
+            .filter(|txn| txn.id == *claimed.id && matches!(txn.stage, LostStage::Aborted(_)))?;
         if self.is_repeated(txn) {
             return None;
         }
-        let lost = UnfinishedTxn { stage: Stage::Lost { commit_wall_ms: now.wall_ms }, ..UnfinishedTxn::clone(txn) };
+        let lost =
+            UnfinishedTxn { stage: LostStage::Lost { commit_wall_ms: now.wall_ms }, ..UnfinishedTxn::clone(txn) };
         if is_in(Bug::LostCommitNotStored) {
             self.unfinished.put(number, Arc::new(lost));
             return None;
         }
-        Some(Numbered { number, txn: self.put_unfinished(number, lost) })
+        Some(NumberedTxn { number, txn: self.put_unfinished(number, lost) })
     }
 
     /// Whether the application has done the work of an aborted transaction again (T-624). Its groups must have reached all
@@ -216,13 +218,13 @@ impl CoordinatorState {
                 Some(_) | None => return false,
             }
         }
-        has_later_commit && matches!(txn.stage, Stage::Aborted(_) | Stage::Lost { .. })
+        has_later_commit && matches!(txn.stage, LostStage::Aborted(_) | LostStage::Lost { .. })
     }
 
     /// Whether a restore has aborted this producer's transaction.
     pub fn was_aborted_by_restore(&self, claimed: TxnClaim<'_>) -> bool {
         let txn = self.unfinished.by_producer.get(&claimed.producer).and_then(|number| self.unfinished(*number));
-        txn.is_some_and(|txn| txn.id == *claimed.id && txn.stage == Stage::Restored)
+        txn.is_some_and(|txn| txn.id == *claimed.id && txn.stage == LostStage::Restored)
     }
 
     /// Checks that an id may get a new producer or add partitions, if it is that of a replay. The new producer fences every earlier
@@ -248,8 +250,8 @@ impl CoordinatorState {
     pub(super) fn note_commit(&mut self, id: &TransactionalId, now: Now) {
         let Some(number) = replayed_by(id) else { return };
         let Some(txn) = self.unfinished(number) else { return };
-        let Stage::Lost { commit_wall_ms } = txn.stage else { return };
-        let stage = Stage::Replayed { commit_wall_ms, replayed_wall_ms: now.wall_ms };
+        let LostStage::Lost { commit_wall_ms } = txn.stage else { return };
+        let stage = LostStage::Replayed { commit_wall_ms, replayed_wall_ms: now.wall_ms };
         let replayed = UnfinishedTxn { stage, ..UnfinishedTxn::clone(txn) };
         if is_in(Bug::ReplayNotStored) {
             return self.unfinished.put(number, Arc::new(replayed));
@@ -308,8 +310,8 @@ impl CoordinatorState {
         self.unfinished.all.get(&number)
     }
 
-    pub fn all_unfinished(&self) -> impl Iterator<Item = Numbered> {
-        self.unfinished.all.iter().map(|(number, txn)| Numbered { number: *number, txn: Arc::clone(txn) })
+    pub fn all_unfinished(&self) -> impl Iterator<Item = NumberedTxn> {
+        self.unfinished.all.iter().map(|(number, txn)| NumberedTxn { number: *number, txn: Arc::clone(txn) })
     }
 
     pub fn unfinished_bytes(&self) -> usize {

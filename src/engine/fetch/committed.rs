@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use crate::batch::{self, Header};
+use crate::batch::{self, BatchHeader};
 use crate::known_bugs::{Bug, is_in};
-use crate::partition::Aborted;
+use crate::partition::AbortedTxn;
 use crate::{Offset, SortedMap};
 
 /// How many hidden stretches a log remembers. Each consumer that is within a long one needs an entry.
@@ -19,7 +19,7 @@ pub struct AbortedSet {
 }
 
 impl AbortedSet {
-    pub fn of(aborted: &[Aborted]) -> Self {
+    pub fn of(aborted: &[AbortedTxn]) -> Self {
         Self { markers: aborted.iter().map(|txn| ((txn.producer_id, txn.first_offset), txn.last_offset)).collect() }
     }
 
@@ -28,7 +28,7 @@ impl AbortedSet {
     }
 
     /// Whether the batch holds records of one of them. A marker does not.
-    pub fn has(&self, header: &Header) -> bool {
+    pub fn has(&self, header: &BatchHeader) -> bool {
         if !header.is_transactional() || header.is_control() {
             return false;
         }
@@ -39,7 +39,7 @@ impl AbortedSet {
 
     /// Whether a consumer that may read up to `limit` does not get the batch. Markers are sent, because they carry its
     /// position to the end. Some clients loop on a batch that compaction has emptied, so only the last one is sent.
-    fn hides(&self, header: &Header, limit: Offset) -> bool {
+    fn hides(&self, header: &BatchHeader, limit: Offset) -> bool {
         self.has(header) || header.count == 0 && header.next_offset() < limit
     }
 
@@ -114,7 +114,7 @@ mod tests {
                 _ => (0, 1),
             };
             let count = i32::from(kind != '0');
-            assemble(&Header { base_offset, attributes, producer_id, count, ..header(1) }, b"records")
+            assemble(&BatchHeader { base_offset, attributes, producer_id, count, ..header(1) }, b"records")
         };
         (0..).zip(kinds.chars()).flat_map(batch).collect()
     }
@@ -130,7 +130,7 @@ mod tests {
             ("aa", &[(1, -5, 9)], &[]),
             ("0-00", &[], &[1, 3]),
         ] {
-            let entry = |&(producer_id, first_offset, last_offset)| Aborted {
+            let entry = |&(producer_id, first_offset, last_offset)| AbortedTxn {
                 producer_id,
                 first_offset,
                 last_offset,

@@ -18,14 +18,14 @@ const FRUITLESS_FACTOR: i64 = 4;
 
 /// A broker that can serve the consumer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Replica<'a> {
+pub struct ReadReplica<'a> {
     pub node: i32,
     pub rack: Option<&'a str>,
 }
 
 /// Returns the nodes among which a consumer's partitions are divided: those in its rack, or else all if reads are spread.
-pub fn candidates(replicas: &[Replica<'_>], rack: &str, spreads: bool) -> Vec<i32> {
-    let is_near = |replica: &Replica<'_>| !rack.is_empty() && replica.rack == Some(rack);
+pub fn candidates(replicas: &[ReadReplica<'_>], rack: &str, spreads: bool) -> Vec<i32> {
+    let is_near = |replica: &ReadReplica<'_>| !rack.is_empty() && replica.rack == Some(rack);
     let takes_all = spreads && !replicas.iter().any(is_near);
     replicas.iter().filter(|replica| takes_all || is_near(replica)).map(|replica| replica.node).collect()
 }
@@ -50,7 +50,7 @@ pub struct SentAway {
 
 /// A partition of a request that belongs on a follower.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Elsewhere {
+pub struct RedirectedFetch {
     pub part: PartitionId,
     pub offset: Offset,
     pub has_records: bool,
@@ -58,8 +58,8 @@ pub struct Elsewhere {
 
 impl SentAway {
     /// Returns whether the partitions of one request that belong on followers are sent there.
-    pub fn redirects(&mut self, parts: &[Elsewhere], mono_ms: i64) -> bool {
-        let bit = |it: &Elsewhere| 1_u128.rotate_left(u32::try_from(it.part.0.rem_euclid(128)).unwrap_or(0));
+    pub fn redirects(&mut self, parts: &[RedirectedFetch], mono_ms: i64) -> bool {
+        let bit = |it: &RedirectedFetch| 1_u128.rotate_left(u32::try_from(it.part.0.rem_euclid(128)).unwrap_or(0));
         let bits = parts.iter().map(bit).fold(0, |all, one| all | one);
         let away_ms = mono_ms.saturating_sub(self.sent_mono_ms);
         let has_come_back = self.bits & bits != 0;
@@ -93,12 +93,12 @@ pub fn refusal_on_follower(refusal: Refusal) -> Refusal {
 
 #[cfg(test)]
 mod tests {
-    use super::{Elsewhere, PartitionId, Replica, SentAway, candidates, chosen};
+    use super::{PartitionId, ReadReplica, RedirectedFetch, SentAway, candidates, chosen};
 
     #[test]
     fn a_rack_goes_before_spreading() {
         let all =
-            [(1, Some("a")), (2, Some("b")), (3, Some("b")), (4, None)].map(|(node, rack)| Replica { node, rack });
+            [(1, Some("a")), (2, Some("b")), (3, Some("b")), (4, None)].map(|(node, rack)| ReadReplica { node, rack });
         for (rack, spreads, expected) in [
             ("", false, &[][..]),
             ("c", false, &[]),
@@ -120,7 +120,7 @@ mod tests {
         let soon = [(62_001, 2, false), (66_000, 2, false), (66_001, 2, true)];
         let late = [(90_000, 2, false), (92_000, 2, true)];
         for (mono_ms, part, redirects) in first.into_iter().chain(soon).chain(late) {
-            let asked = Elsewhere { part: PartitionId(part), offset: mono_ms, has_records: true };
+            let asked = RedirectedFetch { part: PartitionId(part), offset: mono_ms, has_records: true };
             assert_eq!(sent.redirects(&[asked], mono_ms), redirects, "at {mono_ms} ms");
         }
     }
@@ -129,9 +129,9 @@ mod tests {
     fn a_consumer_that_has_waited_in_vain_is_served_for_longer_than_that() {
         for (offset, has_records, spared_ms) in [(7, true, 120_000), (8, true, 2_000), (7, false, 2_000)] {
             let (mut sent, part) = (SentAway::default(), PartitionId(1));
-            assert!(sent.redirects(&[Elsewhere { part, offset: 7, has_records: true }], 0));
+            assert!(sent.redirects(&[RedirectedFetch { part, offset: 7, has_records: true }], 0));
             let back = [30_000, 29_999 + spared_ms, 30_000 + spared_ms]
-                .map(|mono_ms| sent.redirects(&[Elsewhere { part, offset, has_records }], mono_ms));
+                .map(|mono_ms| sent.redirects(&[RedirectedFetch { part, offset, has_records }], mono_ms));
             assert_eq!(back, [false, false, true], "{offset} {has_records}");
         }
     }

@@ -15,9 +15,9 @@ const BACKLOG_OFFSETS: i64 = 100_000;
 
 /// Those of one connection.
 #[derive(Debug, Default)]
-pub struct Uncounted(SortedMap<PartitionId, Range<Offset>>);
+pub struct UncountedFetches(SortedMap<PartitionId, Range<Offset>>);
 
-impl Uncounted {
+impl UncountedFetches {
     /// Adds the offsets of a response, and takes out those that can be counted now. After a seek, the count starts over.
     pub fn take_decided(&mut self, part: PartitionId, sent: Range<Offset>, stable: Range<Offset>) -> Range<Offset> {
         let most = sent.end.saturating_sub(sent.start).saturating_add(BACKLOG_OFFSETS);
@@ -53,7 +53,7 @@ mod tests {
     #[test]
     fn each_offset_is_counted_once_when_it_is_stable() {
         let part = PartitionId(1);
-        let mut uncounted = Uncounted::default();
+        let mut uncounted = UncountedFetches::default();
         for (sent, stable, decided) in [
             (0..10, 0..10, 0..10),
             (10..20, 0..15, 10..15),
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn what_is_put_back_comes_again_within_the_limit() {
-        let mut uncounted = Uncounted::default();
+        let mut uncounted = UncountedFetches::default();
         for part in (0..1_000).map(PartitionId) {
             let decided = uncounted.take_decided(part, 0..10, 0..5);
             uncounted.put_back(part, decided);

@@ -5,14 +5,15 @@ use super::offsets::claims_nothing;
 use super::share::{SHARE, ShareGroup};
 use super::streams::{STREAMS, StreamsGroup};
 use super::{
-    AwaitedMember, CONSUMER, CommitKind, Group, GroupDescription, GroupListing, GroupRow, OffsetAge, Subscription,
+    AwaitedMember, CONSUMER, ClassicGroup, CommitKind, GroupDescription, GroupListing, GroupRow, GroupSubscription,
+    OffsetAge,
 };
 use crate::catalog::Catalog;
 use crate::{MemberClaim, MemberId, Now, PartitionId, Refusal, TopicName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AnyGroup {
-    Classic(Group),
+    Classic(ClassicGroup),
     Consumer(ConsumerGroup),
     Share(ShareGroup),
     Streams(StreamsGroup),
@@ -54,7 +55,7 @@ macro_rules! of_any {
 
 /// Views.
 impl AnyGroup {
-    pub fn classic(&self) -> Option<&Group> {
+    pub fn classic(&self) -> Option<&ClassicGroup> {
         match self {
             Self::Classic(group) => Some(group),
             Self::Consumer(_) | Self::Share(_) | Self::Streams(_) => None,
@@ -103,7 +104,7 @@ impl AnyGroup {
     }
 
     /// Returns the classic group that a JoinGroup finds in place of an empty one whose members had epochs.
-    pub(crate) fn vacated(&self, now: Now) -> Option<Group> {
+    pub(crate) fn vacated(&self, now: Now) -> Option<ClassicGroup> {
         self.consumer().map_or_else(|| self.streams()?.vacated(now), |group| group.vacated(now))
     }
 
@@ -185,12 +186,12 @@ impl AnyGroup {
         }
     }
 
-    pub fn subscription(&self) -> Subscription {
+    pub fn subscription(&self) -> GroupSubscription {
         match self {
             Self::Classic(group) => group.subscription(),
-            Self::Consumer(group) => Subscription::Topics(group.subscribed_topics()),
-            Self::Share(group) => Subscription::Topics(group.subscribed_topics()),
-            Self::Streams(group) => Subscription::Topics(group.subscribed_topics()),
+            Self::Consumer(group) => GroupSubscription::Topics(group.subscribed_topics()),
+            Self::Share(group) => GroupSubscription::Topics(group.subscribed_topics()),
+            Self::Streams(group) => GroupSubscription::Topics(group.subscribed_topics()),
         }
     }
 }
@@ -259,7 +260,7 @@ impl AnyGroup {
 
     /// Whether the group may be removed once it has no committed or pending offsets.
     pub(crate) fn is_removable(&self) -> bool {
-        self.classic().map_or_else(|| self.is_empty(), Group::is_removable)
+        self.classic().map_or_else(|| self.is_empty(), ClassicGroup::is_removable)
     }
 
     /// Checks that DeleteGroups may delete the group (G-465).

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use super::{Group, GroupType, State};
-use crate::fields::Reader;
+use super::{ClassicGroup, GroupType, State};
+use crate::fields::RowReader;
 use crate::{InstanceId, MemberId, Now};
 
 /// One entry of DescribeGroups. That API reports an unknown group as "Dead" (G-462).
@@ -41,7 +41,7 @@ impl MemberDescription {
     /// Parses a consumer assignment into topics and partitions, or returns `None`. The bytes come from the group
     /// leader, so no count in them is trusted.
     pub fn assigned(&self) -> Option<Vec<(&str, Vec<i32>)>> {
-        let mut reader = Reader::new(&self.assignment);
+        let mut reader = RowReader::new(&self.assignment);
         let _version = reader.i16()?;
         let topics = reader.count()?;
         let mut assigned = Vec::new();
@@ -68,7 +68,7 @@ pub(super) fn are_frequent([oldest, ..]: [Option<i64>; 3], now: Now) -> bool {
     oldest.is_some_and(|began| now.mono_ms.saturating_sub(began) < 60_000)
 }
 
-impl Group {
+impl ClassicGroup {
     pub fn member_count(&self) -> usize {
         self.sessions.len()
     }

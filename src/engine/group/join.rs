@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use super::roster::MemberSet;
 use super::{
-    DepartureReason, Group, GroupConfig, GroupStep, JoinReply, JoinRequest, JoinVersion, JoinWait, Member, Parked,
-    Preparing, State,
+    ClassicGroup, ClassicMember, DepartureReason, GroupConfig, GroupStep, JoinReply, JoinRequest, JoinVersion,
+    JoinWait, Parked, Preparing, State,
 };
 use crate::{MemberId, Now, Refusal, ReplyTo};
 
@@ -37,7 +37,7 @@ pub fn join_unknown(
     config: &GroupConfig,
     now: Now,
 ) -> Result<GroupStep, JoinReply> {
-    let group = Group::new(now);
+    let group = ClassicGroup::new(now);
     let result = check_session(join, config).and_then(|()| {
         let known = if join.member.is_empty() { Ok(()) } else { Err(Refusal::UnknownMemberId) };
         known.and_then(|()| group.check_protocols(join))
@@ -53,7 +53,7 @@ pub(super) fn check_session(join: &JoinRequest, config: &GroupConfig) -> Result<
     if allowed.contains(&join.session_timeout_ms) { Ok(()) } else { Err(Refusal::InvalidSessionTimeout) }
 }
 
-impl Group {
+impl ClassicGroup {
     /// Handles JoinGroup. A refusal is one of the step's replies, because it may also change the group:
     /// MEMBER_ID_REQUIRED issues an id, and a full group removes the member.
     pub fn join(&self, join: &JoinRequest, reply: ReplyTo, config: &GroupConfig, now: Now) -> GroupStep {
@@ -282,8 +282,8 @@ impl GroupStep {
     }
 }
 
-fn member_of(join: &JoinRequest, id: MemberId, join_order: u64, assignment: Bytes) -> Member {
-    Member {
+fn member_of(join: &JoinRequest, id: MemberId, join_order: u64, assignment: Bytes) -> ClassicMember {
+    ClassicMember {
         id,
         instance: join.instance.clone(),
         client_id: join.client_id.clone(),

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{Deadlines, Group, GroupReply, GroupStep, JoinWait, LeaveReply, LeavingMember, Member, State};
+use super::{
+    ClassicGroup, ClassicMember, Deadlines, GroupReply, GroupStep, JoinWait, LeaveReply, LeavingMember, State,
+};
 use crate::{MemberClaim, MemberId, Now, Refusal, ReplyTo};
 
 /// Why a member was removed from its group.
@@ -24,8 +26,8 @@ pub enum DepartureReason {
 
 /// A removed member, for logs and metrics. No decision depends on it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Departure {
-    pub member: Arc<Member>,
+pub struct MemberDeparture {
+    pub member: Arc<ClassicMember>,
     pub reason: DepartureReason,
     /// The time since the member's session was last renewed.
     pub silent_ms: i64,
@@ -40,7 +42,7 @@ enum Leaver {
     Pending(MemberId),
 }
 
-impl Group {
+impl ClassicGroup {
     /// Handles Heartbeat (G-451). The session is renewed even if the reply is REBALANCE_IN_PROGRESS.
     pub fn heartbeat(&self, claim: &MemberClaim, reply: ReplyTo, now: Now) -> GroupStep {
         let mut step = GroupStep::of(self);
@@ -107,7 +109,7 @@ impl Group {
     }
 
     /// Runs the timers that are due (G-408), or returns `None`. A new timer may be due at once, so the caller must
-    /// check [`Group::deadline`] again.
+    /// check [`ClassicGroup::deadline`] again.
     pub fn expire(&self, now: Now) -> Option<GroupStep> {
         if self.deadline()? > now.mono_ms {
             return None;
@@ -121,12 +123,12 @@ impl Group {
     }
 
     /// Describes a member that is about to be removed. Returns `None` if there is no such member.
-    pub(super) fn departure(&self, id: &MemberId, reason: DepartureReason, now: Now) -> Option<Departure> {
+    pub(super) fn departure(&self, id: &MemberId, reason: DepartureReason, now: Now) -> Option<MemberDeparture> {
         let member = Arc::clone(self.roster.get(id)?);
         let session_ends_ms = self.sessions.get(id).unwrap_or(now.mono_ms);
         let renewed_ms = session_ends_ms.saturating_sub(i64::from(member.session_timeout_ms));
         let silent_ms = now.mono_ms.saturating_sub(renewed_ms).max(0);
-        Some(Departure { member, reason, silent_ms, members_left: self.roster.len().saturating_sub(1) })
+        Some(MemberDeparture { member, reason, silent_ms, members_left: self.roster.len().saturating_sub(1) })
     }
 
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.

@@ -10,12 +10,12 @@
 //!                                      └───────────────── the same ────────────────────── Stable
 //! ```
 //!
-//! A request does not modify a [`Group`]. It returns a [`GroupStep`] with the next value and the replies. A request
+//! A request does not modify a [`ClassicGroup`]. It returns a [`GroupStep`] with the next value and the replies. A request
 //! that must wait is *parked*: the group keeps its [`ReplyTo`], and a later step replies. Deadlines are plain data too.
 //! There is no Dead state, because one owner handles all requests in order and a removed group is simply unknown.
 //!
 //! Only the Stable and Empty states are durable (G-481), so a restart returns a group to its last completed sync
-//! (G-485). [`Group::row`] keeps that state during a rebalance and can be written at any time.
+//! (G-485). [`ClassicGroup::row`] keeps that state during a rebalance and can be written at any time.
 //!
 //! For an unknown group, SyncGroup, Heartbeat and LeaveGroup get `UnknownMemberId` (G-441, G-451, G-456). The other
 //! requests go to [`join_unknown`] and [`commit_to_unknown`].
@@ -47,19 +47,21 @@ use crate::shared_map::SharedMap;
 use crate::{InstanceId, MemberId, Now, Refusal, ReplyTo};
 
 pub use any::{AnyGroup, GroupType};
-pub use awaited::{Awaited, AwaitedMember, MemberWait};
+pub use awaited::{AwaitedMember, GroupWait, MemberWait};
 pub use describe::{GroupDescription, GroupListing, MemberDescription, STATE_NAMES};
 pub use join::join_unknown;
-pub use liveness::{Departure, DepartureReason};
+pub use liveness::{DepartureReason, MemberDeparture};
 pub use messages::{
     GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, JoinedMember, LeaveReply, LeavingMember, SyncReply,
     SyncRequest,
 };
 pub(crate) use offsets::CommitKind;
-pub use offsets::{OffsetAge, Subscription, commit_to_unknown};
-pub use roster::Member;
+pub use offsets::{GroupSubscription, OffsetAge, commit_to_unknown};
+pub use roster::ClassicMember;
 pub use row::{GroupRow, RowState};
-pub use settings::{Bound, GroupOverrides, GroupSettings, GroupTuning, OffsetReset, StreamsSettings, StreamsTuning};
+pub use settings::{
+    ConfigBound, GroupOverrides, GroupSettings, GroupTuning, OffsetReset, StreamsSettings, StreamsTuning,
+};
 
 use deadlines::Deadlines;
 use roster::{MemberSet, Roster};
@@ -79,7 +81,7 @@ pub(crate) const CONSUMER: &str = "consumer";
 ///
 /// `describe.rs` and `awaited.rs` have the views for operators. This file has loading, shutdown and shared lookups.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Group {
+pub struct ClassicGroup {
     generation: i32,
     /// When the three newest generations began, the oldest first, in monotonic milliseconds. Not stored.
     rebalances: [Option<i64>; 3],
@@ -185,7 +187,7 @@ impl Elected {
     }
 }
 
-impl Group {
+impl ClassicGroup {
     /// Creates an empty group without a protocol type. A "simple" group, which only stores offsets, stays like this
     /// (O-652). The caller must store its row.
     pub fn new(now: Now) -> Self {
@@ -318,17 +320,17 @@ impl Group {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub struct GroupStep {
-    pub next: Group,
+    pub next: ClassicGroup,
     /// Each request is replied to exactly once, in this step or a later one.
     pub replies: Vec<(ReplyTo, GroupReply)>,
     pub row_changed: bool,
     /// The removed members, to be reported once the step is committed.
-    pub departures: Vec<Departure>,
+    pub departures: Vec<MemberDeparture>,
 }
 
 impl GroupStep {
     /// Starts a step with no changes.
-    fn of(group: &Group) -> Self {
+    fn of(group: &ClassicGroup) -> Self {
         Self { next: group.clone(), replies: Vec::new(), row_changed: false, departures: Vec::new() }
     }
 

@@ -1,18 +1,18 @@
 //! A group's rules for offsets: which client may commit them, and when they expire or may be deleted.
 
-use super::{CONSUMER, Group, GroupStep, State};
-use crate::fields::Reader;
+use super::{CONSUMER, ClassicGroup, GroupStep, State};
+use crate::fields::RowReader;
 use crate::{MemberClaim, Now, Refusal, SortedSet, TopicName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Subscription {
+pub enum GroupSubscription {
     /// The subscribed topics. An empty group has none.
     Topics(SortedSet<TopicName>),
     /// The group has members, but their metadata is not a consumer subscription.
     Unknown,
 }
 
-impl Subscription {
+impl GroupSubscription {
     /// Whether the group may be reading the topic. An unknown subscription covers every topic (G-466).
     pub fn covers(&self, topic: &TopicName) -> bool {
         match self {
@@ -42,15 +42,15 @@ pub struct OffsetAge {
 /// group, and any other is refused.
 ///
 /// `names_missing_groups` selects GROUP_ID_NOT_FOUND, which Kafka uses from OffsetCommit 9 and TxnOffsetCommit 6 on.
-pub fn commit_to_unknown(claim: &MemberClaim, names_missing_groups: bool, now: Now) -> Result<Group, Refusal> {
+pub fn commit_to_unknown(claim: &MemberClaim, names_missing_groups: bool, now: Now) -> Result<ClassicGroup, Refusal> {
     match (claim.generation < 0, names_missing_groups) {
-        (true, _) => Ok(Group::new(now)),
+        (true, _) => Ok(ClassicGroup::new(now)),
         (false, true) => Err(Refusal::GroupIdNotFound),
         (false, false) => Err(Refusal::IllegalGeneration),
     }
 }
 
-impl Group {
+impl ClassicGroup {
     /// Checks an OffsetCommit (O-607). It is accepted in PreparingRebalance, because consumers commit while their
     /// partitions are being revoked. It is refused in CompletingRebalance (G-459).
     pub(crate) fn may_commit(&self, claim: &MemberClaim) -> Result<(), Refusal> {
@@ -97,12 +97,12 @@ impl Group {
     }
 
     /// Returns the topics that the members subscribe to (G-467). While no protocol is chosen, all of them count.
-    pub fn subscription(&self) -> Subscription {
+    pub fn subscription(&self) -> GroupSubscription {
         if self.is_empty() {
-            return Subscription::Topics(SortedSet::new());
+            return GroupSubscription::Topics(SortedSet::new());
         }
         if !self.is_consumer() {
-            return Subscription::Unknown;
+            return GroupSubscription::Unknown;
         }
         let chosen = self.elected().map(|elected| &*elected.protocol);
         let mut topics = SortedSet::new();
@@ -112,10 +112,10 @@ impl Group {
             }
             match subscribed_topics(metadata) {
                 Some(named) => topics.extend(named),
-                None => return Subscription::Unknown,
+                None => return GroupSubscription::Unknown,
             }
         }
-        Subscription::Topics(topics)
+        GroupSubscription::Topics(topics)
     }
 
     /// Whether a committed offset has expired (O-641 to O-644). None expires during a rebalance or while the
@@ -138,7 +138,7 @@ impl Group {
     }
 
     /// Refuses OffsetDelete if the group has members that are not consumers. The caller must also refuse each topic
-    /// that [`Group::subscription`] covers (G-466).
+    /// that [`ClassicGroup::subscription`] covers (G-466).
     pub(crate) fn may_delete_offsets(&self) -> Result<(), Refusal> {
         if self.is_empty() || self.is_consumer() { Ok(()) } else { Err(Refusal::NonEmptyGroup) }
     }
@@ -154,7 +154,7 @@ pub(super) fn claims_nothing(claim: &MemberClaim) -> bool {
 
 /// Parses the prefix that all versions of a consumer subscription share (G-1502): a version and an array of topics.
 fn subscribed_topics(metadata: &[u8]) -> Option<Vec<TopicName>> {
-    let mut reader = Reader::new(metadata);
+    let mut reader = RowReader::new(metadata);
     let _version = reader.i16()?;
     let count = reader.count()?;
     (0..count).map(|_| reader.short_text().map(TopicName::from)).collect()

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::roster::MemberSet;
 use super::{
-    Completing, DepartureReason, Elected, Group, GroupStep, JoinReply, JoinWait, JoinedMember, Parked, Preparing,
-    State, SyncBarrier, SyncReply,
+    ClassicGroup, Completing, DepartureReason, Elected, GroupStep, JoinReply, JoinWait, JoinedMember, Parked,
+    Preparing, State, SyncBarrier, SyncReply,
 };
 use crate::{MemberId, Now, Refusal, ReplyTo};
 
@@ -82,7 +82,7 @@ impl GroupStep {
         };
         let leader = preparing.leader.clone();
         let parked = preparing.parked.clone();
-        let left_behind = |m: &&Arc<super::Member>| m.instance.is_none() && !parked.contains_key(&m.id);
+        let left_behind = |m: &&Arc<super::ClassicMember>| m.instance.is_none() && !parked.contains_key(&m.id);
         let gone: Vec<MemberId> = self.next.roster.iter().filter(left_behind).map(|m| m.id.clone()).collect();
         for id in &gone {
             self.remove(id, DepartureReason::DidNotRejoin, now);
@@ -195,7 +195,7 @@ impl GroupStep {
     }
 }
 
-impl Group {
+impl ClassicGroup {
     fn parked_mut(&mut self) -> Option<&mut Parked> {
         match &mut self.state {
             State::Preparing(preparing) => Some(&mut preparing.parked),
@@ -222,7 +222,7 @@ impl Group {
     }
 
     fn joined_members(&self, protocol: &str) -> Vec<JoinedMember> {
-        let joined = |m: &Arc<super::Member>| JoinedMember {
+        let joined = |m: &Arc<super::ClassicMember>| JoinedMember {
             member: m.id.clone(),
             instance: m.instance.clone(),
             metadata: m.metadata(protocol),

@@ -10,7 +10,7 @@ use crate::{InstanceId, MemberId, SortedMap, SortedSet, TopicName};
 
 /// A member of a group (G-401).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Member {
+pub struct ClassicMember {
     pub id: MemberId,
     /// Its instance id, if it is static.
     pub instance: Option<InstanceId>,
@@ -26,7 +26,7 @@ pub struct Member {
     pub join_order: u64,
 }
 
-impl Member {
+impl ClassicMember {
     /// Returns empty bytes if the member does not support `protocol`.
     pub fn metadata(&self, protocol: &str) -> Bytes {
         self.protocols.iter().find(|(name, _)| name == protocol).map(|(_, bytes)| bytes.clone()).unwrap_or_default()
@@ -65,7 +65,7 @@ pub(super) fn names_bytes(names: &SortedSet<TopicName>) -> usize {
     names.iter().map(|name| name.as_str().len().saturating_add(64)).fold(0, usize::saturating_add).saturating_mul(2)
 }
 
-pub(super) type Members = SortedMap<MemberId, Arc<Member>>;
+pub(super) type Members = SortedMap<MemberId, Arc<ClassicMember>>;
 
 /// A set of members that a step can change without copying it.
 pub(super) type MemberSet = SharedMap<MemberId, ()>;
@@ -73,7 +73,7 @@ pub(super) type MemberSet = SharedMap<MemberId, ()>;
 /// The members, with the indexes that let one of them join without a look at the others.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Roster {
-    members: SharedMap<MemberId, Arc<Member>>,
+    members: SharedMap<MemberId, Arc<ClassicMember>>,
     statics: SharedMap<InstanceId, MemberId>,
     by_arrival: SharedMap<(u64, MemberId), ()>,
     /// How many members support each protocol.
@@ -110,7 +110,7 @@ impl Roster {
         self.members.is_empty()
     }
 
-    pub(super) fn get(&self, id: &MemberId) -> Option<&Arc<Member>> {
+    pub(super) fn get(&self, id: &MemberId) -> Option<&Arc<ClassicMember>> {
         self.members.get(id)
     }
 
@@ -118,7 +118,7 @@ impl Roster {
         self.members.contains_key(id)
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<Member>> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<ClassicMember>> {
         self.members.values()
     }
 
@@ -135,12 +135,12 @@ impl Roster {
         self.by_arrival.last_key_while(|_| true).map_or(0, |(order, _)| order.saturating_add(1))
     }
 
-    pub(super) fn put(&mut self, member: Member) {
+    pub(super) fn put(&mut self, member: ClassicMember) {
         self.remove(&member.id);
         self.insert(Arc::new(member));
     }
 
-    fn insert(&mut self, member: Arc<Member>) {
+    fn insert(&mut self, member: Arc<ClassicMember>) {
         self.bytes = self.bytes.saturating_add(member.bytes());
         self.payload_bytes = self.payload_bytes.saturating_add(member.payload_bytes());
         if let Some(instance) = &member.instance {
@@ -175,7 +175,8 @@ impl Roster {
         for member in self.members.clone().values() {
             let assignment = given.get(&member.id).map(|bytes| (*bytes).clone()).unwrap_or_default();
             if member.assignment != assignment {
-                self.members.insert(member.id.clone(), Arc::new(Member { assignment, ..Member::clone(member) }));
+                self.members
+                    .insert(member.id.clone(), Arc::new(ClassicMember { assignment, ..ClassicMember::clone(member) }));
             }
         }
         self.bytes = self.iter().map(|member| member.bytes()).sum();

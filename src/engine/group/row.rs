@@ -15,9 +15,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::Member;
+use super::ClassicMember;
 use super::roster::Members;
-use crate::fields::{Reader, Writer};
+use crate::fields::{RowReader, RowWriter};
 use crate::{InstanceId, MemberId};
 
 const VERSION: u8 = 1;
@@ -48,7 +48,7 @@ pub enum RowState {
 
 impl GroupRow {
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = Writer::versioned(VERSION);
+        let mut out = RowWriter::versioned(VERSION);
         out.i32(self.generation).optional_text(self.protocol_type.as_deref());
         match &self.state {
             RowState::Empty { since_ms } => {
@@ -66,7 +66,7 @@ impl GroupRow {
 
     /// Returns `None` if the bytes are damaged.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut reader = Reader::versioned(bytes, VERSION)?;
+        let mut reader = RowReader::versioned(bytes, VERSION)?;
         let generation = reader.i32()?;
         let protocol_type = reader.optional_text()?.map(Arc::from);
         let state = match reader.u8()? {
@@ -78,21 +78,21 @@ impl GroupRow {
     }
 }
 
-fn put_member(out: &mut Writer, member: &Member) {
+fn put_member(out: &mut RowWriter, member: &ClassicMember) {
     out.text(member.id.as_str()).optional_text(member.instance.as_ref().map(InstanceId::as_str));
     out.text(&member.client_id).text(&member.client_host);
     out.i32(member.session_timeout_ms).i32(member.rebalance_timeout_ms).u64(member.join_order).blob(&member.assignment);
     put_protocols(out, &member.protocols);
 }
 
-pub(super) fn put_protocols(out: &mut Writer, protocols: &[(String, Bytes)]) {
+pub(super) fn put_protocols(out: &mut RowWriter, protocols: &[(String, Bytes)]) {
     out.count(protocols.len());
     for (name, metadata) in protocols {
         out.text(name).blob(metadata);
     }
 }
 
-fn stable(reader: &mut Reader<'_>) -> Option<RowState> {
+fn stable(reader: &mut RowReader<'_>) -> Option<RowState> {
     let leader = MemberId::from(reader.text()?);
     let protocol = Arc::from(reader.text()?);
     let mut members = Members::new();
@@ -104,8 +104,8 @@ fn stable(reader: &mut Reader<'_>) -> Option<RowState> {
     members.contains_key(&leader).then(|| RowState::Stable { leader, protocol, members: Arc::new(members) })
 }
 
-fn member(reader: &mut Reader<'_>) -> Option<Member> {
-    Some(Member {
+fn member(reader: &mut RowReader<'_>) -> Option<ClassicMember> {
+    Some(ClassicMember {
         id: MemberId::from(reader.text()?),
         instance: reader.optional_text()?.map(InstanceId::from),
         client_id: reader.text()?.to_owned(),
@@ -118,6 +118,6 @@ fn member(reader: &mut Reader<'_>) -> Option<Member> {
     })
 }
 
-pub(super) fn protocols(reader: &mut Reader<'_>) -> Option<Vec<(String, Bytes)>> {
+pub(super) fn protocols(reader: &mut RowReader<'_>) -> Option<Vec<(String, Bytes)>> {
     (0..reader.count()?).map(|_| Some((reader.text()?.to_owned(), Bytes::copy_from_slice(reader.blob()?)))).collect()
 }

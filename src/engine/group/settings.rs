@@ -6,7 +6,9 @@ use std::ops::RangeInclusive;
 use super::GroupConfig;
 use super::share::letters::{COPY_CONFIG, LetterConfig, TOPIC_CONFIG};
 use super::streams::ASSIGNOR;
-use crate::catalog::{AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym};
+use crate::catalog::{
+    AlterOp, CatalogError, ConfigAlteration, ConfigEntry, ConfigSource, ConfigSynonym, ConfigType, ConfigValue,
+};
 use crate::fetch::Isolation;
 use crate::{Refusal, SortedMap};
 
@@ -65,12 +67,12 @@ pub struct GroupTuning {
     /// In all share groups together.
     pub max_share_sessions: usize,
     pub streams: StreamsTuning,
-    pub bounds: [Bound; 10],
+    pub bounds: [ConfigBound; 10],
 }
 
 /// Narrows what a group's config may be set to. A value that is stored already stays in effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Bound {
+pub struct ConfigBound {
     pub key: &'static str,
     pub min: i32,
     pub max: i32,
@@ -96,12 +98,12 @@ impl GroupTuning {
             recovery_lag: 10_000,
             max_size: None,
         },
-        bounds: [Bound { key: "", min: 0, max: 0 }; 10],
+        bounds: [ConfigBound { key: "", min: 0, max: 0 }; 10],
     };
 
     fn check(&self, name: &str, value: &str) -> Result<(), String> {
         match self.bounds.iter().find(|bound| bound.key == name) {
-            Some(Bound { min, max, .. }) if within(value, *min..=*max).is_none() => {
+            Some(ConfigBound { min, max, .. }) if within(value, *min..=*max).is_none() => {
                 Err(format!("Invalid value {value} for {name}. This broker's settings allow {min} to {max}."))
             }
             Some(_) | None => Ok(()),
@@ -313,10 +315,10 @@ impl GroupOverrides {
     }
 
     /// Applies all changes or none.
-    pub fn altered(&self, changes: Vec<Alteration>, broker: &GroupConfig) -> Result<Self, CatalogError> {
+    pub fn altered(&self, changes: Vec<ConfigAlteration>, broker: &GroupConfig) -> Result<Self, CatalogError> {
         let invalid = |message| CatalogError { refusal: Refusal::InvalidConfig, message };
         let mut configs = self.0.clone();
-        for Alteration { key: name, op } in changes {
+        for ConfigAlteration { key: name, op } in changes {
             let accepts = |key: &Key, value: &str| {
                 let max_bytes = if key.name == TOPIC_CONFIG { MAX_TOPIC_BYTES } else { MAX_VALUE_BYTES };
                 value.len() <= max_bytes && (key.set)(&mut GroupSettings::defaults(broker), value).is_some()
@@ -361,7 +363,7 @@ impl GroupOverrides {
                 name: key.name.to_owned(),
                 synonyms: set
                     .iter()
-                    .map(|it| Synonym { name: key.name.to_owned(), value: it.clone(), source })
+                    .map(|it| ConfigSynonym { name: key.name.to_owned(), value: it.clone(), source })
                     .collect(),
                 value: ConfigValue::Text(set.unwrap_or_else(|| (key.default)(&GroupSettings::defaults(broker)))),
                 source,

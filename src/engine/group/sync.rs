@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::{Elected, Group, GroupStep, Stable, State, SyncReply, SyncRequest};
+use super::{ClassicGroup, Elected, GroupStep, Stable, State, SyncReply, SyncRequest};
 use crate::{MemberId, Now, Refusal, ReplyTo};
 
-impl Group {
+impl ClassicGroup {
     /// Handles SyncGroup. The leader's request makes the group Stable and replies to all parked members. Those replies
     /// wait until the row is stored (see [`GroupStep`]).
     pub fn sync(&self, sync: &SyncRequest, reply: ReplyTo, now: Now) -> GroupStep {

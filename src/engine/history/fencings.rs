@@ -2,13 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Client;
+use super::HistoryClient;
 use crate::Epoch;
 
 /// The record of a producer that has lost its transactional id to another client or to an operator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the JSON")]
-pub struct Fenced {
+pub struct FencingRecord {
     pub fenced: FenceCause,
     pub id: String,
     pub at_unix_ms: i64,
@@ -18,10 +18,10 @@ pub struct Fenced {
     pub new_producer: (i64, Epoch),
     /// The client that had the id, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub old: Option<Client>,
+    pub old: Option<HistoryClient>,
     /// The client that has the id now, or the operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub by: Option<Client>,
+    pub by: Option<HistoryClient>,
     /// Whether the old client still had the id and was connected, as when two replicas share an id.
     pub connected: bool,
     /// Whether a transaction was open. The entry of its abort comes just before this record.

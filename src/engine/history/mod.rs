@@ -12,14 +12,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::batch::recompress::{CompressionType, Recompressed, recompress};
+use crate::batch::recompress::{CompressionType, RecompressedBatch, recompress};
 use crate::batch::{CodecBudget, build};
-use crate::catalog::{CreateTopic, Creator};
+use crate::catalog::{CreateTopic, TopicCreator};
 use crate::log::epochs::topic_id_text;
 use crate::txn::end::EndCause;
 use crate::{Epoch, Offset, Outcome, Producer, SortedMap, TopicId};
-pub use fencings::{FenceCause, Fenced};
-pub use moves::{Move, MoveCause, Moved};
+pub use fencings::{FenceCause, FencingRecord};
+pub use moves::{MoveCause, MoveRecord, OffsetMove};
 
 pub const TOPIC: &str = "__transactions";
 /// The client id of a reader that fetches entries' ranges uncommitted, and passes on no aborted record.
@@ -42,18 +42,18 @@ const MIN_SEGMENT_BYTES: u64 = 1 << 20;
 const COMPRESSED_FROM_BYTES: usize = 1 << 10;
 
 /// The spans of each topic.
-pub type Spans = SortedMap<String, Vec<Span>>;
+pub type TopicSpans = SortedMap<String, Vec<OffsetSpan>>;
 
 /// What is known of a transaction when it is decided.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct HistoryEntry {
     pub id: String,
     /// The producer id and the epoch of its batches.
     pub producer: (i64, Epoch),
-    pub outcome: Ended,
+    pub outcome: RecordedOutcome,
     /// Only an abort has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cause: Option<Cause>,
+    pub cause: Option<RecordedAbortCause>,
     pub began_unix_ms: i64,
     pub ended_unix_ms: i64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -63,15 +63,15 @@ pub struct Entry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
     /// By group: from its previous offset to the one that the transaction has sent.
-    pub read: SortedMap<String, Spans>,
+    pub read: SortedMap<String, TopicSpans>,
     /// By group: the offsets of a commit that did not move as `read` says, from their previous value to their new one.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub moved: SortedMap<String, Spans>,
+    pub moved: SortedMap<String, TopicSpans>,
     /// By group: the parts of `read` that were deleted before the decision. It is not known whether they were read.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub expired: SortedMap<String, Spans>,
+    pub expired: SortedMap<String, TopicSpans>,
     /// Records of other producers may lie within these.
-    pub wrote: Spans,
+    pub wrote: TopicSpans,
     pub topic_ids: SortedMap<String, String>,
     /// Whether the lists are left out, because they are too long.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -80,7 +80,7 @@ pub struct Entry {
 
 /// Who has sent a request. What is not known is left out.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Client {
+pub struct HistoryClient {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -94,14 +94,14 @@ pub struct Client {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Ended {
+pub enum RecordedOutcome {
     Committed,
     Aborted,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Cause {
+pub enum RecordedAbortCause {
     Client,
     Timeout,
     Fenced,
@@ -112,7 +112,7 @@ pub enum Cause {
 /// Offsets of one partition. A bound is `None` if it is not known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Triple", into = "Triple")]
-pub struct Span {
+pub struct OffsetSpan {
     pub partition: i32,
     pub first: Option<Offset>,
     pub end: Option<Offset>,
@@ -123,7 +123,7 @@ type Triple = (i32, Option<Offset>, Option<Offset>);
 /// Why entries may be missing at a place in the history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Gap {
+pub enum GapReason {
     /// The history was off, or an earlier release ran.
     NotRecorded,
     NoSpace,
@@ -136,30 +136,30 @@ pub enum Gap {
 
 #[derive(Serialize, Deserialize)]
 struct GapRecord {
-    gap: Gap,
+    gap: GapReason,
 }
 
 /// The value of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Record {
-    Entry(Box<Entry>),
-    Moved(Box<Moved>),
-    Fenced(Box<Fenced>),
-    Gap(Gap),
+pub enum HistoryRecord {
+    Entry(Box<HistoryEntry>),
+    Moved(Box<MoveRecord>),
+    Fenced(Box<FencingRecord>),
+    Gap(GapReason),
 }
 
-impl Record {
+impl HistoryRecord {
     /// Only a release without a history lets clients write to the topic, so any other value stands for a gap.
     pub fn read(value: &[u8]) -> Self {
         (serde_json::from_slice(value).map(Self::Entry))
             .or_else(|_| serde_json::from_slice(value).map(Self::Moved))
             .or_else(|_| serde_json::from_slice(value).map(Self::Fenced))
             .or_else(|_| serde_json::from_slice(value).map(|GapRecord { gap }| Self::Gap(gap)))
-            .unwrap_or(Self::Gap(Gap::NotRecorded))
+            .unwrap_or(Self::Gap(GapReason::NotRecorded))
     }
 }
 
-impl Entry {
+impl HistoryEntry {
     pub fn producer(&self) -> Producer {
         let (id, epoch) = self.producer;
         Producer { id, epoch }
@@ -186,7 +186,7 @@ impl Entry {
     }
 }
 
-impl Ended {
+impl RecordedOutcome {
     pub fn name(self) -> &'static str {
         match self {
             Self::Committed => "committed",
@@ -195,7 +195,7 @@ impl Ended {
     }
 }
 
-impl From<Outcome> for Ended {
+impl From<Outcome> for RecordedOutcome {
     fn from(outcome: Outcome) -> Self {
         match outcome {
             Outcome::Commit => Self::Committed,
@@ -204,7 +204,7 @@ impl From<Outcome> for Ended {
     }
 }
 
-impl Cause {
+impl RecordedAbortCause {
     pub fn name(self) -> &'static str {
         match self {
             Self::Client => "client",
@@ -216,7 +216,7 @@ impl Cause {
     }
 }
 
-impl From<EndCause> for Cause {
+impl From<EndCause> for RecordedAbortCause {
     fn from(cause: EndCause) -> Self {
         match cause {
             EndCause::Client => Self::Client,
@@ -227,7 +227,7 @@ impl From<EndCause> for Cause {
     }
 }
 
-impl Span {
+impl OffsetSpan {
     /// A bound that is not known excludes nothing.
     pub fn may_hold(&self, partition: i32, offset: Offset) -> bool {
         self.partition == partition
@@ -236,19 +236,19 @@ impl Span {
     }
 }
 
-impl From<Triple> for Span {
+impl From<Triple> for OffsetSpan {
     fn from((partition, first, end): Triple) -> Self {
         Self { partition, first, end }
     }
 }
 
-impl From<Span> for Triple {
-    fn from(Span { partition, first, end }: Span) -> Self {
+impl From<OffsetSpan> for Triple {
+    fn from(OffsetSpan { partition, first, end }: OffsetSpan) -> Self {
         (partition, first, end)
     }
 }
 
-impl Gap {
+impl GapReason {
     pub fn name(self) -> &'static str {
         match self {
             Self::NotRecorded => "not_recorded",
@@ -304,7 +304,7 @@ pub fn batch_of(waiting: &[Arc<WaitingRow>]) -> Option<Bytes> {
     for row in waiting {
         let prefix = row.key_prefix();
         for (index, line) in row.json.split(|byte| *byte == b'\n').enumerate() {
-            records.push(build::Record {
+            records.push(build::RecordToWrite {
                 key: Some(format!("{prefix}{index}").into_bytes()),
                 value: Some(line.to_vec()),
                 headers: Vec::new(),
@@ -312,13 +312,13 @@ pub fn batch_of(waiting: &[Arc<WaitingRow>]) -> Option<Bytes> {
             });
         }
     }
-    let plain = build::Batch { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records }.encode()?;
+    let plain = build::BatchToWrite { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records }.encode()?;
     if plain.len() < COMPRESSED_FROM_BYTES {
         return Some(plain);
     }
     match recompress(&plain, CompressionType::Gzip(Some(1)), plain.len(), CodecBudget::MAX) {
-        Ok(Recompressed::Batch(compressed)) => Some(compressed.into()),
-        Ok(Recompressed::TooLarge) | Err(_) => Some(plain),
+        Ok(RecompressedBatch::Batch(compressed)) => Some(compressed.into()),
+        Ok(RecompressedBatch::TooLarge) | Err(_) => Some(plain),
     }
 }
 
@@ -354,7 +354,7 @@ pub fn new_topic(disk_bytes: Option<u64>, declared: &[(String, Option<String>)])
     ];
     let defaults = configs.into_iter().filter(|(key, _)| declared.iter().all(|(own, _)| own != key));
     let configs = defaults.map(|(key, value)| (key.to_owned(), Some(value))).chain(declared.iter().cloned()).collect();
-    CreateTopic { partitions: Some(1), configs, by: Creator::Broker, ..CreateTopic::by_defaults(TOPIC) }
+    CreateTopic { partitions: Some(1), configs, by: TopicCreator::Broker, ..CreateTopic::by_defaults(TOPIC) }
 }
 
 #[cfg(test)]
@@ -368,25 +368,25 @@ mod tests {
         r#""wrote":{"invoices":[[2,58,81]]},"topic_ids":{"invoices":"b","orders":"a"}}"#,
     );
 
-    fn released() -> Entry {
+    fn released() -> HistoryEntry {
         serde_json::from_str(RELEASED).unwrap()
     }
 
     #[test]
     fn the_format_stays_as_it_was_released() {
         assert_eq!(released().into_json().unwrap(), RELEASED.as_bytes());
-        assert_eq!(Record::read(RELEASED.as_bytes()), Record::Entry(Box::new(released())));
-        for gap in [Gap::NotRecorded, Gap::NoSpace, Gap::PowerCut, Gap::Restore] {
-            assert_eq!(Record::read(&gap.into_json()), Record::Gap(gap));
+        assert_eq!(HistoryRecord::read(RELEASED.as_bytes()), HistoryRecord::Entry(Box::new(released())));
+        for gap in [GapReason::NotRecorded, GapReason::NoSpace, GapReason::PowerCut, GapReason::Restore] {
+            assert_eq!(HistoryRecord::read(&gap.into_json()), HistoryRecord::Gap(gap));
         }
-        assert_eq!(Record::read(b"what a client wrote"), Record::Gap(Gap::NotRecorded));
+        assert_eq!(HistoryRecord::read(b"what a client wrote"), HistoryRecord::Gap(GapReason::NotRecorded));
     }
 
     #[test]
     fn an_entry_that_is_too_large_is_cut_and_says_so() {
-        let spans = (0..100_000).map(|partition| Span { partition, first: Some(1), end: Some(2) }).collect();
-        let json = Entry { wrote: [("invoices".to_owned(), spans)].into(), ..released() }.into_json().unwrap();
-        let cut: Entry = serde_json::from_slice(&json).unwrap();
+        let spans = (0..100_000).map(|partition| OffsetSpan { partition, first: Some(1), end: Some(2) }).collect();
+        let json = HistoryEntry { wrote: [("invoices".to_owned(), spans)].into(), ..released() }.into_json().unwrap();
+        let cut: HistoryEntry = serde_json::from_slice(&json).unwrap();
         assert!(cut.cut && cut.wrote.is_empty() && cut.id == "billing-1", "T-630: {cut:?}");
     }
 

@@ -2,20 +2,20 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Client, Ended, Entry, Record, Span, Spans};
+use super::{HistoryClient, HistoryEntry, HistoryRecord, OffsetSpan, RecordedOutcome, TopicSpans};
 use crate::{Offset, SortedMap};
 
 /// The record of offsets that have moved outside a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Moved {
+pub struct MoveRecord {
     pub moved: MoveCause,
     pub group: String,
     pub at_unix_ms: i64,
     /// Who asked for it, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub by: Option<Client>,
+    pub by: Option<HistoryClient>,
     /// `first` is the group's previous offset and `end` its new one. `None` means that it has no offset.
-    pub offsets: Spans,
+    pub offsets: TopicSpans,
     pub topic_ids: SortedMap<String, String>,
 }
 
@@ -49,7 +49,7 @@ impl MoveCause {
 
 /// One change of a group's offset. `None` means that the group has no offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Move<'a> {
+pub struct OffsetMove<'a> {
     pub group: &'a str,
     pub topic: &'a str,
     pub partition: i32,
@@ -57,16 +57,22 @@ pub struct Move<'a> {
     pub to: Option<Offset>,
 }
 
-fn moves_in<'a>(group: &'a str, spans: &'a Spans) -> impl Iterator<Item = Move<'a>> {
+fn moves_in<'a>(group: &'a str, spans: &'a TopicSpans) -> impl Iterator<Item = OffsetMove<'a>> {
     spans.iter().flat_map(move |(topic, spans)| {
-        spans.iter().map(move |&Span { partition, first, end }| Move { group, topic, partition, from: first, to: end })
+        spans.iter().map(move |&OffsetSpan { partition, first, end }| OffsetMove {
+            group,
+            topic,
+            partition,
+            from: first,
+            to: end,
+        })
     })
 }
 
-impl Entry {
+impl HistoryEntry {
     /// Returns what the transaction did to the offsets of its groups. What an abort takes back has a record of its own.
-    pub fn moves(&self) -> Vec<Move<'_>> {
-        if self.outcome == Ended::Aborted {
+    pub fn moves(&self) -> Vec<OffsetMove<'_>> {
+        if self.outcome == RecordedOutcome::Aborted {
             return Vec::new();
         }
         let all = self.read.iter().chain(&self.moved).flat_map(|(group, spans)| moves_in(group, spans));
@@ -79,15 +85,15 @@ impl Entry {
     }
 }
 
-impl Moved {
-    pub fn moves(&self) -> Vec<Move<'_>> {
+impl MoveRecord {
+    pub fn moves(&self) -> Vec<OffsetMove<'_>> {
         moves_in(&self.group, &self.offsets).collect()
     }
 }
 
-impl Record {
+impl HistoryRecord {
     /// Applying these for each record in order gives the offsets of the groups that are on record.
-    pub fn moves(&self) -> Vec<Move<'_>> {
+    pub fn moves(&self) -> Vec<OffsetMove<'_>> {
         match self {
             Self::Entry(entry) => entry.moves(),
             Self::Moved(moved) => moved.moves(),

@@ -23,12 +23,12 @@ const MAX_RANGES: usize = 128;
 pub struct Incarnations {
     this: i32,
     /// In ascending order.
-    earlier: Arc<[Range]>,
+    earlier: Arc<[IncarnationRange]>,
 }
 
 /// An inclusive range of incarnations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Range {
+pub struct IncarnationRange {
     pub first: i32,
     pub last: i32,
 }
@@ -36,16 +36,16 @@ pub struct Range {
 impl Incarnations {
     /// Returns a history in which every number below `this` was used.
     pub fn up_to(this: i32) -> Self {
-        Self { this, earlier: Arc::new([Range { first: 0, last: this.saturating_sub(1) }]) }
+        Self { this, earlier: Arc::new([IncarnationRange { first: 0, last: this.saturating_sub(1) }]) }
     }
 
     /// Begins a new incarnation after the stored ranges `earlier` and the last incarnation `before`. A directory of an
     /// older release, which counted its startups, has only `before`.
-    pub fn begin(mut earlier: Vec<Range>, before: Option<i32>, wall_ms: i64) -> Self {
+    pub fn begin(mut earlier: Vec<IncarnationRange>, before: Option<i32>, wall_ms: i64) -> Self {
         if let Some(last) = before {
             match earlier.last_mut() {
                 Some(range) => range.last = range.last.max(last),
-                None => earlier.push(Range { first: 0, last }),
+                None => earlier.push(IncarnationRange { first: 0, last }),
             }
         }
         Self { this: next_incarnation(before, wall_ms), earlier: earlier.into() }
@@ -53,7 +53,7 @@ impl Incarnations {
 
     /// Like [`begin`](Self::begin), but never keeps the number. Another broker can take over within the same second, and
     /// the leader before it may still be running.
-    pub fn take_over(earlier: Vec<Range>, before: Option<i32>, wall_ms: i64) -> Self {
+    pub fn take_over(earlier: Vec<IncarnationRange>, before: Option<i32>, wall_ms: i64) -> Self {
         let begun = Self::begin(earlier, before, wall_ms);
         Self { this: before.map_or(begun.this, |before| begun.this.max(before.saturating_add(1))), ..begun }
     }
@@ -86,11 +86,11 @@ impl Incarnations {
     }
 
     /// Returns the ranges to store for the next startup, including the current incarnation.
-    pub fn ranges(&self) -> Vec<Range> {
+    pub fn ranges(&self) -> Vec<IncarnationRange> {
         let mut ranges = self.earlier.to_vec();
         match ranges.last_mut() {
             Some(range) if self.this <= range.last.saturating_add(1) => range.last = range.last.max(self.this),
-            Some(_) | None => ranges.push(Range { first: self.this, last: self.this }),
+            Some(_) | None => ranges.push(IncarnationRange { first: self.this, last: self.this }),
         }
         let excess = ranges.len().saturating_sub(MAX_RANGES);
         if let Some(oldest) = ranges.first().copied() {

@@ -1,10 +1,10 @@
 //! The entries of a segment's index files, and a binary search over them. All but `.gaps` have Kafka's format.
 
 use crate::Offset;
-use crate::partition::Aborted;
+use crate::partition::AbortedTxn;
 
 /// One fixed-size entry of an index file.
-pub trait Entry: Copy + Send + Sync {
+pub trait IndexEntry: Copy + Send + Sync {
     const BYTES: usize;
 
     fn encode(&self, out: &mut Vec<u8>);
@@ -22,7 +22,7 @@ pub struct OffsetEntry {
     pub position: i32,
 }
 
-impl Entry for OffsetEntry {
+impl IndexEntry for OffsetEntry {
     const BYTES: usize = 8;
 
     fn encode(&self, out: &mut Vec<u8>) {
@@ -47,7 +47,7 @@ pub struct TimeEntry {
     pub relative_offset: i32,
 }
 
-impl Entry for TimeEntry {
+impl IndexEntry for TimeEntry {
     const BYTES: usize = 12;
 
     fn encode(&self, out: &mut Vec<u8>) {
@@ -87,7 +87,7 @@ impl GapEntry {
     }
 }
 
-impl Entry for GapEntry {
+impl IndexEntry for GapEntry {
     const BYTES: usize = 12;
 
     fn encode(&self, out: &mut Vec<u8>) {
@@ -104,7 +104,7 @@ impl Entry for GapEntry {
 }
 
 /// An entry of `.txnindex` (T-505).
-impl Entry for Aborted {
+impl IndexEntry for AbortedTxn {
     const BYTES: usize = 34;
 
     fn encode(&self, out: &mut Vec<u8>) {
@@ -127,7 +127,7 @@ impl Entry for Aborted {
     }
 }
 
-impl Aborted {
+impl AbortedTxn {
     /// Whether a Fetch response for `from..upper` must list this transaction (T-513, T-514).
     pub fn touches(&self, from: Offset, upper: Offset) -> bool {
         self.last_offset >= from && self.first_offset < upper

@@ -3,7 +3,7 @@
 use super::restore_gaps::{GapKind, MAX_GAP_OFFSETS, RestoreGaps};
 use super::segments::partition_dir;
 use crate::catalog::Topic;
-use crate::fields::{Reader, Writer};
+use crate::fields::{RowReader, RowWriter};
 use crate::{Offset, PartitionId, SortedMap, SortedSet, TopicId};
 
 const VERSION: u8 = 1;
@@ -46,7 +46,7 @@ impl LostEnd {
 
 /// How much a restore knows of where the logs had ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Certainty {
+pub enum EndCertainty {
     Certain,
     /// Some ends are not, as those of topics that were deleted after the restored state.
     Partial,
@@ -138,13 +138,13 @@ impl LossNote {
         self.ends.insert(dir, seen);
     }
 
-    pub fn certainty(&self) -> Certainty {
+    pub fn certainty(&self) -> EndCertainty {
         match self.other_ends {
-            LostEnd::AtLeast(_) => Certainty::Estimated,
+            LostEnd::AtLeast(_) => EndCertainty::Estimated,
             LostEnd::Certain(_) if self.ends.values().all(|end| matches!(end, LostEnd::Certain(_))) => {
-                Certainty::Certain
+                EndCertainty::Certain
             }
-            LostEnd::Certain(_) => Certainty::Partial,
+            LostEnd::Certain(_) => EndCertainty::Partial,
         }
     }
 
@@ -158,7 +158,7 @@ impl LossNote {
             GapSize::NoGap => 0,
             GapSize::Offsets(offsets) => offsets,
         };
-        let mut out = Writer::versioned(VERSION);
+        let mut out = RowWriter::versioned(VERSION);
         out.i64(self.number).i64(self.since_wall_ms.unwrap_or(-1)).i64(self.parts_end.unwrap_or(-1)).i64(size);
         out.count(self.changelogs.len());
         for topic in &self.changelogs {
@@ -177,7 +177,8 @@ impl LossNote {
     /// Returns `None` if the bytes are damaged.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (fields, sum) = bytes.split_last_chunk()?;
-        let mut reader = Reader::versioned(fields, VERSION).filter(|_| crc32c::crc32c(fields).to_be_bytes() == *sum)?;
+        let mut reader =
+            RowReader::versioned(fields, VERSION).filter(|_| crc32c::crc32c(fields).to_be_bytes() == *sum)?;
         let mut note = Self::unknown(reader.i64()?);
         note.since_wall_ms = Some(reader.i64()?).filter(|wall_ms| *wall_ms >= 0);
         note.parts_end = Some(reader.i64()?).filter(|part| *part >= 0);
@@ -197,11 +198,11 @@ impl LossNote {
     }
 }
 
-fn write_end(out: &mut Writer, end: LostEnd) {
+fn write_end(out: &mut RowWriter, end: LostEnd) {
     out.u8(matches!(end, LostEnd::Certain(_)).into()).i64(end.offset());
 }
 
-fn read_end(reader: &mut Reader<'_>) -> Option<LostEnd> {
+fn read_end(reader: &mut RowReader<'_>) -> Option<LostEnd> {
     Some(if reader.u8()? == 1 { LostEnd::Certain(reader.i64()?) } else { LostEnd::AtLeast(reader.i64()?) })
 }
 

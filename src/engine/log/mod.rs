@@ -13,6 +13,6 @@ pub mod timestamps;
 
 pub use epochs::LeaderEpochs;
 pub use incarnations::Incarnations;
-pub use index::{Entry, GapEntry, OffsetEntry, TimeEntry};
-pub use retention::{Retention, SegmentSpan};
+pub use index::{GapEntry, IndexEntry, OffsetEntry, TimeEntry};
+pub use retention::{RetentionLimits, SegmentSpan};
 pub use segments::{SegmentSettings, SegmentStats};

@@ -2,14 +2,14 @@
 
 use std::ops::Range;
 
-use crate::batch::Header;
-use crate::partition::Aborted;
+use crate::batch::BatchHeader;
+use crate::partition::AbortedTxn;
 use crate::{Offset, Outcome, Producer, SortedMap};
 
 /// A stored batch without its records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchHead {
-    pub header: Header,
+    pub header: BatchHeader,
     /// How a transaction ends here, if the batch is a marker.
     pub marker: Option<Outcome>,
 }
@@ -26,13 +26,13 @@ impl BatchHead {
     }
 
     /// Whether it belongs to one of these aborted transactions.
-    pub fn is_among(&self, aborted: &[Aborted]) -> bool {
-        let Header { producer_id, base_offset, .. } = self.header;
+    pub fn is_among(&self, aborted: &[AbortedTxn]) -> bool {
+        let BatchHeader { producer_id, base_offset, .. } = self.header;
         self.header.is_transactional() && aborted.iter().any(|txn| txn.holds(producer_id, base_offset))
     }
 }
 
-impl Aborted {
+impl AbortedTxn {
     /// Whether this producer's transactional batch at `offset` belongs to the transaction.
     pub fn holds(&self, producer_id: i64, offset: Offset) -> bool {
         self.producer_id == producer_id && (self.first_offset..=self.last_offset).contains(&offset)

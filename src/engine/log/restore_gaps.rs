@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use crate::Offset;
-use crate::fields::Reader;
+use crate::fields::RowReader;
 
 /// No gap is wider. The batches that take up such a gap have 32 MB.
 pub const MAX_GAP_OFFSETS: Offset = 1 << 50;
@@ -139,7 +139,7 @@ impl UnusedOffsets {
     }
 
     pub fn decode(bytes: &[u8]) -> Self {
-        let mut reader = Reader::new(bytes);
+        let mut reader = RowReader::new(bytes);
         Self(std::iter::from_fn(|| Some(reader.i64()?..reader.i64()?)).collect())
     }
 }

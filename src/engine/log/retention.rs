@@ -4,7 +4,7 @@ use crate::Offset;
 use crate::catalog::LogSettings;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Retention {
+pub struct RetentionLimits {
     /// A segment expires when all its records are older than this. `None` means no limit.
     pub age_ms: Option<i64>,
     /// Old segments expire as long as at least this many bytes remain. `None` means no limit.
@@ -20,7 +20,7 @@ pub struct SegmentSpan {
     pub bytes: u64,
 }
 
-impl Retention {
+impl RetentionLimits {
     /// Returns `None` if `cleanup.policy` lacks `delete` or the topic has no limit.
     pub fn of(settings: &LogSettings) -> Option<Self> {
         let bytes = settings.retention_bytes.and_then(|bytes| u64::try_from(bytes).ok());

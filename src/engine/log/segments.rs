@@ -1,6 +1,6 @@
 //! File names, segment rolling and the placement of index entries.
 
-use crate::batch::Header;
+use crate::batch::BatchHeader;
 use crate::catalog::LogSettings;
 use crate::log::index::{OffsetEntry, TimeEntry};
 use crate::{Offset, PartitionId};
@@ -162,7 +162,7 @@ impl SegmentStats {
     }
 
     /// Whether this batch must start the next segment.
-    pub fn must_roll(&self, batch: &Header, size: u64, settings: &SegmentSettings, now_ms: i64) -> bool {
+    pub fn must_roll(&self, batch: &BatchHeader, size: u64, settings: &SegmentSettings, now_ms: i64) -> bool {
         if self.bytes == 0 {
             return false;
         }
@@ -182,7 +182,12 @@ impl SegmentStats {
     /// `interval` bytes were appended since the last entry, so the first batch never is.
     #[must_use]
     #[inline(always)]
-    pub fn with(&self, batch: &Header, size: u64, interval: u32) -> (Self, Option<OffsetEntry>, Option<TimeEntry>) {
+    pub fn with(
+        &self,
+        batch: &BatchHeader,
+        size: u64,
+        interval: u32,
+    ) -> (Self, Option<OffsetEntry>, Option<TimeEntry>) {
         let mut next = *self;
         if self.bytes == 0 && batch.max_timestamp >= 0 {
             next.first_timestamp = Some(batch.max_timestamp);
@@ -224,7 +229,7 @@ impl SegmentStats {
         self
     }
 
-    fn offset_entry(&self, batch: &Header) -> Option<OffsetEntry> {
+    fn offset_entry(&self, batch: &BatchHeader) -> Option<OffsetEntry> {
         Some(OffsetEntry {
             relative_offset: relative(batch.last_offset(), self.base)?,
             position: i32::try_from(self.bytes).ok()?,
@@ -248,7 +253,7 @@ pub fn relative(offset: Offset, base: Offset) -> Option<i32> {
 }
 
 /// Whether the batch only takes up offsets. It needs no index entry, so any number of them fit into one segment.
-pub fn is_filler(batch: &Header) -> bool {
+pub fn is_filler(batch: &BatchHeader) -> bool {
     batch.count == 0 && batch.max_timestamp < 0
 }
 

@@ -2,7 +2,7 @@
 
 use crate::Offset;
 use crate::batch::records::records;
-use crate::batch::{CodecBudget, Header, RecordsError};
+use crate::batch::{BatchHeader, CodecBudget, RecordsError};
 
 /// Returns the timestamp and offset of the first record with a timestamp of at least `wanted` and an offset of at least
 /// `from` (T-526, F-763). Fails if the batch cannot be read that far within `budget`.
@@ -12,7 +12,7 @@ pub fn first_at_or_after(
     from: Offset,
     budget: CodecBudget,
 ) -> Result<Option<(i64, Offset)>, RecordsError> {
-    let Some(header) = Header::read(batch) else {
+    let Some(header) = BatchHeader::read(batch) else {
         return Ok(None);
     };
     for record in records(batch, budget) {

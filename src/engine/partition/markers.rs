@@ -4,18 +4,18 @@
 //! 2. `seal` stops further batches, so that the coordinator decides on a fixed set of records.
 //! 3. `apply_marker` appends the commit or abort marker and removes the grant. The last stable offset can then advance.
 
-use super::Partition;
-use super::open::Aborted;
+use super::PartitionState;
+use super::open::AbortedTxn;
 use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
-use crate::sorted::Entry;
-use crate::txn::late::Carrier;
+use crate::sorted::MapEntry;
+use crate::txn::late::CarrierConnection;
 use crate::txn::lost::TxnRecords;
 use crate::{Epoch, Now, Offset, Outcome, Producer, Refusal, SortedMap, TransactionalId};
 
 /// Allows a producer to write one transaction to this partition. The coordinator sends it before it responds to
 /// AddPartitionsToTxn (T-381 to T-383).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Grant {
+pub struct WriteGrant {
     /// A Produce that names another transactional id is refused (T-316 R).
     pub txn: TransactionalId,
     pub producer: Producer,
@@ -24,12 +24,12 @@ pub struct Grant {
     /// When the transaction began at the coordinator. A restart does not change it.
     pub started_wall_ms: i64,
     /// Decides which connections may have given their batches up.
-    pub carrier: Carrier,
+    pub carrier: CarrierConnection,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct GrantEntry {
-    pub(super) grant: Grant,
+    pub(super) grant: WriteGrant,
     pub(super) state: GrantState,
 }
 
@@ -50,11 +50,11 @@ impl Grants {
     }
 
     /// Ignores a grant for the same or an earlier transaction, so that a repeated grant cannot undo a seal.
-    fn insert(&mut self, grant: Grant) {
+    fn insert(&mut self, grant: WriteGrant) {
         match self.0.entry(grant.producer.id) {
-            Entry::Occupied(known) if known.grant.txn_no >= grant.txn_no => {}
-            Entry::Occupied(known) => *known = GrantEntry { grant, state: GrantState::Open },
-            Entry::Vacant(place) => {
+            MapEntry::Occupied(known) if known.grant.txn_no >= grant.txn_no => {}
+            MapEntry::Occupied(known) => *known = GrantEntry { grant, state: GrantState::Open },
+            MapEntry::Vacant(place) => {
                 place.insert(GrantEntry { grant, state: GrantState::Open });
             }
         }
@@ -109,7 +109,7 @@ pub struct AppendedMarker {
     /// The first offset of the transaction that it closes. A marker is written even if none is open (T-405).
     pub closes: Option<Offset>,
     /// The entry for the transaction index, if the marker aborts a transaction (T-505).
-    pub aborted: Option<Aborted>,
+    pub aborted: Option<AbortedTxn>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -122,10 +122,10 @@ pub enum MarkerStep {
     Fenced,
 }
 
-impl Partition {
+impl PartitionState {
     /// Accepts a grant. Repeating it changes nothing. It also corrects the start time of a transaction that was
     /// recovered from the log, which does not record that time.
-    pub fn grant(&mut self, grant: Grant) {
+    pub fn grant(&mut self, grant: WriteGrant) {
         let entry = self.producers.get(&grant.producer.id).filter(|entry| entry.epoch == grant.producer.epoch);
         if let Some(first) = entry.and_then(|entry| entry.open) {
             self.open.set_start(first, grant.started_wall_ms);
@@ -269,10 +269,10 @@ impl Partition {
         producer_id: i64,
         closes: Option<Offset>,
         marker: Offset,
-    ) -> Option<Aborted> {
+    ) -> Option<AbortedTxn> {
         match outcome {
             Outcome::Commit => None,
-            Outcome::Abort => Some(Aborted {
+            Outcome::Abort => Some(AbortedTxn {
                 producer_id,
                 first_offset: closes?,
                 last_offset: marker,

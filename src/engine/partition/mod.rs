@@ -11,9 +11,9 @@ mod producers;
 mod retries;
 mod snapshot;
 
-pub use markers::{AdminMarker, AppendedMarker, Grant, MarkerRequest, MarkerStep};
-pub use open::{Aborted, OpenTransaction};
-pub use produce::{Admission, NotAdmitted};
+pub use markers::{AdminMarker, AppendedMarker, MarkerRequest, MarkerStep, WriteGrant};
+pub use open::{AbortedTxn, OpenTransaction};
+pub use produce::{AdmittedBatch, NotAdmitted};
 pub use producers::{RETAINED_BATCHES, TxnProtocol};
 pub use retries::{PendingRetries, RetryCause};
 pub use snapshot::{EMPTY_SNAPSHOT_BYTES, InvalidSnapshot};
@@ -22,7 +22,7 @@ use markers::Grants;
 use open::OpenTxns;
 use producers::{ProducerEntry, Producers};
 
-use crate::batch::{Header, marker};
+use crate::batch::{BatchHeader, marker};
 use crate::compaction::LastWrite;
 use crate::{Epoch, Now, Offset, SortedMap};
 
@@ -33,7 +33,7 @@ use crate::{Epoch, Now, Offset, SortedMap};
 /// 3. Transactions (`markers.rs`): `grant`, then `seal`, then `apply_marker`.
 /// 4. Offsets, listings and the expiry of producers (this file).
 #[derive(Debug, Clone)]
-pub struct Partition {
+pub struct PartitionState {
     log_start: Offset,
     log_end: Offset,
     producers: Producers,
@@ -57,7 +57,7 @@ pub struct ProducerState {
     pub current_txn_start: Option<Offset>,
 }
 
-impl Partition {
+impl PartitionState {
     pub fn new(log_start: Offset, log_end: Offset) -> Self {
         Self {
             log_start,
@@ -73,7 +73,7 @@ impl Partition {
     /// of a control batch. Returns the index entry if the batch aborts a transaction.
     ///
     /// The log has no arrival times, so `now` is used. At worst, a producer expires late.
-    pub fn replay(&mut self, header: &Header, control: Option<&[u8]>, now: Now) -> Option<Aborted> {
+    pub fn replay(&mut self, header: &BatchHeader, control: Option<&[u8]>, now: Now) -> Option<AbortedTxn> {
         if !header.is_control() {
             self.apply_batch(header, now);
             return None;

@@ -14,7 +14,7 @@ pub struct OpenTransaction {
 
 /// An entry of the transaction index, which lists aborted transactions (T-505).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Aborted {
+pub struct AbortedTxn {
     pub producer_id: i64,
     pub first_offset: Offset,
     /// The offset of the abort marker.

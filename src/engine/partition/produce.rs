@@ -7,7 +7,7 @@
 //!
 //! - The batch is transactional, but the partition is not in an open transaction of its producer. AddPartitionsToTxn
 //!   was not sent, or the producer has ended the transaction. `check_grant` finds no grant, the broker asks the
-//!   coordinator, and [`Txn::may_write`](crate::txn::Txn::may_write) refuses. This is the usual cause.
+//!   coordinator, and [`TxnMetadata::may_write`](crate::txn::TxnMetadata::may_write) refuses. This is the usual cause.
 //! - The batch is not transactional, but its producer has an open transaction here (`check_writer`).
 //! - ACLs are enforced, and a non-transactional batch uses a transactional producer's id (`check_ownership`).
 //!
@@ -25,18 +25,18 @@
 //!
 //! The owner calls `check_limit`, `check_ownership`, `check_origin`, `admit` and `record_origin`, in this order.
 
-use super::Partition;
+use super::PartitionState;
 use super::markers::{GrantEntry, GrantState};
 use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
 use super::retries::{PendingRetries, RetryCause};
-use crate::batch::{Header, add_sequence};
+use crate::batch::{BatchHeader, add_sequence};
 use crate::known_bugs::{Bug, is_in};
-use crate::txn::late::{BatchCarrier, Origin};
+use crate::txn::late::{BatchCarrier, RequestOrigin};
 use crate::{Epoch, Now, Offset, Producer, Refusal, TransactionalId};
 
 /// A batch that may be acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Admission {
+pub enum AdmittedBatch {
     /// The batch is new. The caller must write it at this offset.
     Append { base_offset: Offset },
     /// The batch is already stored at these offsets but may not be synced. The response must wait until the high
@@ -66,29 +66,29 @@ impl From<Refusal> for NotAdmitted {
     }
 }
 
-impl Partition {
+impl PartitionState {
     /// Accepts or refuses a batch that has passed `batch::check`. `txn` is the request's transactional id.
     ///
-    /// [`Admission::Append`] has advanced the log end and the producer's sequence, and may have opened a transaction.
+    /// [`AdmittedBatch::Append`] has advanced the log end and the producer's sequence, and may have opened a transaction.
     /// An error changes only the [`PendingRetries`].
     pub fn admit(
         &mut self,
-        header: &Header,
+        header: &BatchHeader,
         txn: Option<&TransactionalId>,
         protocol: TxnProtocol,
         now: Now,
-    ) -> Result<Admission, NotAdmitted> {
+    ) -> Result<AdmittedBatch, NotAdmitted> {
         match self.check_batch(header, txn, protocol, now) {
-            Ok(Some(batch)) => Ok(Admission::Duplicate {
+            Ok(Some(batch)) => Ok(AdmittedBatch::Duplicate {
                 base_offset: batch.base_offset(),
                 last_offset: batch.last_offset,
                 arrived_wall_ms: batch.arrived_wall_ms,
             }),
             Ok(None) => {
                 let base_offset = self.log_end;
-                self.apply_batch(&Header { base_offset, ..*header }, now);
+                self.apply_batch(&BatchHeader { base_offset, ..*header }, now);
                 self.pending_retries.remove(header.producer_id);
-                Ok(Admission::Append { base_offset })
+                Ok(AdmittedBatch::Append { base_offset })
             }
             Err(NotAdmitted::Refused(Refusal::OutOfOrderSequence))
                 if self.pending_retries.follows_storage_error(header, now) =>
@@ -107,7 +107,7 @@ impl Partition {
     /// Runs the checks in order. Returns the stored batch if this one is a duplicate.
     fn check_batch(
         &mut self,
-        header: &Header,
+        header: &BatchHeader,
         txn: Option<&TransactionalId>,
         protocol: TxnProtocol,
         now: Now,
@@ -130,14 +130,14 @@ impl Partition {
     }
 
     /// Whether a transactional batch has a grant that is not sealed.
-    pub fn has_open_grant(&self, header: &Header, txn: Option<&TransactionalId>) -> bool {
+    pub fn has_open_grant(&self, header: &BatchHeader, txn: Option<&TransactionalId>) -> bool {
         header.producer().is_some_and(|producer| self.check_grant(header, producer, txn) == Ok(Some(GrantState::Open)))
     }
 
     /// Returns the state of a transactional batch's grant, or `None` if the batch is not transactional.
     fn check_grant(
         &self,
-        header: &Header,
+        header: &BatchHeader,
         producer: Producer,
         txn: Option<&TransactionalId>,
     ) -> Result<Option<GrantState>, NotAdmitted> {
@@ -164,7 +164,7 @@ impl Partition {
     ///
     /// # Errors
     /// `InvalidTxnState`, if a non-transactional batch uses a producer id that has a grant or a marker here.
-    pub fn check_ownership(&self, header: &Header) -> Result<(), NotAdmitted> {
+    pub fn check_ownership(&self, header: &BatchHeader) -> Result<(), NotAdmitted> {
         let Some(producer) = header.producer().filter(|_| !header.is_transactional()) else { return Ok(()) };
         let has_marker = self.producers.get(&producer.id).is_some_and(|entry| entry.coordinator_epoch >= 0);
         if has_marker || self.grants.get(producer.id).is_some() {
@@ -175,7 +175,7 @@ impl Partition {
 
     /// Refuses a transactional batch that may be late, or that shows that stored ones may have been (T-261). One without a
     /// grant is left to [`Self::admit`].
-    pub fn check_origin(&mut self, header: &Header, origin: Origin, now: Now) -> Result<(), NotAdmitted> {
+    pub fn check_origin(&mut self, header: &BatchHeader, origin: RequestOrigin, now: Now) -> Result<(), NotAdmitted> {
         let is_own = |known: &&GrantEntry| header.is_transactional() && header.producer() == Some(known.grant.producer);
         let Some(known) = self.grants.get(header.producer_id).filter(is_own) else { return Ok(()) };
         let entry = self.producers.get(&header.producer_id).filter(|entry| entry.epoch == header.producer_epoch);
@@ -192,7 +192,7 @@ impl Partition {
 
     /// Returns the open transaction if this refused batch begins where one of its batches does. Its client has then given
     /// that one up, and may commit although the refusal leaves records out (T-352a).
-    pub fn contradicted_txn(&self, header: &Header, refusal: Refusal) -> Option<u64> {
+    pub fn contradicted_txn(&self, header: &BatchHeader, refusal: Refusal) -> Option<u64> {
         let entry = self.producers.get(&header.producer_id).filter(|entry| entry.epoch == header.producer_epoch)?;
         let first = entry.open.filter(|_| refusal == Refusal::OutOfOrderSequence && header.is_transactional())?;
         let is_replaced =
@@ -201,7 +201,7 @@ impl Partition {
     }
 
     /// Records the connection of a batch that [`Self::admit`] has accepted.
-    pub fn record_origin(&mut self, header: &Header, origin: Origin) {
+    pub fn record_origin(&mut self, header: &BatchHeader, origin: RequestOrigin) {
         if header.is_transactional()
             && let Some(entry) = self.producers.get_mut(&header.producer_id)
         {
@@ -211,7 +211,7 @@ impl Partition {
 
     /// Refuses a new idempotent producer at the limit. No producer is evicted, because its retries would then be stored
     /// twice. Transactional producers pass, because `Broker::admit_producer` has applied the limit before their grant.
-    pub fn check_limit(&self, header: &Header, max_ids: usize) -> Result<(), NotAdmitted> {
+    pub fn check_limit(&self, header: &BatchHeader, max_ids: usize) -> Result<(), NotAdmitted> {
         let is_new = |producer: Producer| !self.producers.contains_key(&producer.id);
         if self.is_at_limit(max_ids) && !header.is_transactional() && header.producer().is_some_and(is_new) {
             return Err(Refusal::PolicyViolation.into());
@@ -230,7 +230,7 @@ impl Partition {
     }
 
     /// Advances the log end and the producer's entry over a new or replayed batch, which may open a transaction.
-    pub(super) fn apply_batch(&mut self, header: &Header, now: Now) {
+    pub(super) fn apply_batch(&mut self, header: &BatchHeader, now: Now) {
         self.log_end = self.log_end.max(header.next_offset());
         let Some(producer) = header.producer() else { return };
         let entry = self.producers.entry(producer.id).or_insert_with(|| ProducerEntry::new(producer.epoch, now));
@@ -263,7 +263,7 @@ impl Partition {
 /// Refuses a transactional batch whose sequences match one that is neither in the open transaction nor committed
 /// (T-377 R). It may hold new records, which would be acknowledged and never stored: librdkafka reuses sequences after
 /// an abort if it has not seen their acknowledgments, and another user may have sent them before the first grant.
-fn check_duplicate(entry: &ProducerEntry, header: &Header, stored: &RetainedBatch) -> Result<(), Refusal> {
+fn check_duplicate(entry: &ProducerEntry, header: &BatchHeader, stored: &RetainedBatch) -> Result<(), Refusal> {
     let is_open = entry.open.is_some_and(|first| stored.last_offset >= first);
     let is_copy = !header.is_transactional() || is_open || stored.is_committed || is_in(Bug::AbortedBatchRepeated);
     if is_copy { Ok(()) } else { Err(Refusal::OutOfOrderSequence) }
@@ -272,7 +272,7 @@ fn check_duplicate(entry: &ProducerEntry, header: &Header, stored: &RetainedBatc
 /// Checks a batch that is not a duplicate against the seal, the sequence and the producer's open transaction.
 fn check_writer(
     entry: Option<&ProducerEntry>,
-    header: &Header,
+    header: &BatchHeader,
     grant_state: Option<GrantState>,
     protocol: TxnProtocol,
 ) -> Result<(), NotAdmitted> {
@@ -306,7 +306,7 @@ fn check_epoch(entry: Option<&ProducerEntry>, epoch: Epoch) -> Result<(), Refusa
 /// here. The caller has already handled duplicates and lower epochs.
 pub(super) fn check_sequence(
     entry: Option<&ProducerEntry>,
-    header: &Header,
+    header: &BatchHeader,
     opens: Option<TxnProtocol>,
 ) -> Result<(), Refusal> {
     let expected = match entry {

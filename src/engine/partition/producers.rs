@@ -1,6 +1,6 @@
 //! A partition's state for each producer: its epoch, its latest batches and its open transaction (T-350).
 
-use crate::batch::{Header, add_sequence};
+use crate::batch::{BatchHeader, add_sequence};
 use crate::txn::late::BatchCarrier;
 use crate::{Epoch, Now, Offset, SortedMap};
 
@@ -105,13 +105,13 @@ impl ProducerEntry {
 
     /// Whether late batches may make up the open transaction, and this one does not just repeat them. A client has no more
     /// batches under way than are retained, so a further one shows that it has had a response.
-    pub(super) fn may_hold_late_batches_besides(&self, header: &Header) -> bool {
+    pub(super) fn may_hold_late_batches_besides(&self, header: &BatchHeader) -> bool {
         let first = self.recent.iter().find(|batch| self.open == Some(batch.base_offset()));
         first.is_some() && (first != self.recent.newest() || first != self.duplicate_of(header))
     }
 
     /// Returns the retained batch with the same epoch and the same first and last sequence (T-352).
-    pub(super) fn duplicate_of(&self, header: &Header) -> Option<&RetainedBatch> {
+    pub(super) fn duplicate_of(&self, header: &BatchHeader) -> Option<&RetainedBatch> {
         if header.producer_epoch != self.epoch {
             return None;
         }

@@ -14,7 +14,7 @@
 use std::cmp::Ordering;
 
 use super::RETAINED_BATCHES;
-use crate::batch::{Header, add_sequence};
+use crate::batch::{BatchHeader, add_sequence};
 use crate::{Epoch, Now, SortedMap};
 
 const MAX_PRODUCERS: usize = 1000;
@@ -63,7 +63,7 @@ impl RefusedBatch {
 impl PendingRetries {
     /// Records a batch that got a retriable error. A batch that will not be retried must not be recorded, because later
     /// ones would be held back in vain.
-    pub fn record(&mut self, header: &Header, cause: RetryCause, now: Now) {
+    pub fn record(&mut self, header: &BatchHeader, cause: RetryCause, now: Now) {
         let Some(producer) = header.producer().filter(|_| header.base_sequence >= 0) else { return };
         let mut sequence = header.base_sequence;
         if let Some(known) = self.0.get(&producer.id).filter(|known| !known.is_expired(now)) {
@@ -89,7 +89,7 @@ impl PendingRetries {
 
     /// Whether the batch must be refused because an earlier one is still to be retried. A higher epoch must start at
     /// sequence 0, as for a known producer (T-354).
-    pub(super) fn holds_back(&mut self, header: &Header, now: Now) -> bool {
+    pub(super) fn holds_back(&mut self, header: &BatchHeader, now: Now) -> bool {
         let Some(first) = self.0.get_mut(&header.producer_id).filter(|first| !first.is_expired(now)) else {
             return false;
         };
@@ -105,7 +105,7 @@ impl PendingRetries {
     }
 
     /// Whether an earlier batch of this producer and epoch got a storage error, and is still to be retried.
-    pub(super) fn follows_storage_error(&self, header: &Header, now: Now) -> bool {
+    pub(super) fn follows_storage_error(&self, header: &BatchHeader, now: Now) -> bool {
         let Some(first) = self.0.get(&header.producer_id) else { return false };
         first.cause == RetryCause::Storage
             && first.epoch == header.producer_epoch

@@ -6,10 +6,10 @@
 //!
 //! The ids of the producers whose batches are doubted (T-261) follow the entries, where other readers ignore them.
 
-use super::Partition;
+use super::PartitionState;
 use super::open::OpenTxns;
 use super::producers::{ProducerEntry, Producers, RetainedBatch};
-use crate::fields::Reader;
+use crate::fields::RowReader;
 use crate::{Now, Offset, Producer};
 
 const VERSION: i16 = 1;
@@ -45,7 +45,7 @@ struct Row {
     first_offset: Offset,
 }
 
-impl Partition {
+impl PartitionState {
     /// Encodes the producers and open transactions as of the log end.
     pub fn snapshot(&self) -> Vec<u8> {
         let rows: Vec<Row> = self.producers.iter().flat_map(|(id, entry)| rows_of(*id, entry)).collect();
@@ -158,7 +158,7 @@ fn encode(rows: &[Row], doubted: impl Iterator<Item = i64>) -> Vec<u8> {
 
 /// Returns the entries, and the producer ids after them.
 fn decode(bytes: &[u8]) -> Result<(Vec<Row>, Vec<i64>), InvalidSnapshot> {
-    let mut reader = Reader::new(bytes);
+    let mut reader = RowReader::new(bytes);
     let version = reader.i16().ok_or(InvalidSnapshot::Short)?;
     if version != VERSION {
         return Err(InvalidSnapshot::Version(version));
@@ -172,7 +172,7 @@ fn decode(bytes: &[u8]) -> Result<(Vec<Row>, Vec<i64>), InvalidSnapshot> {
     Ok((rows, std::iter::from_fn(|| reader.i64()).collect()))
 }
 
-fn read_row(reader: &mut Reader<'_>) -> Option<Row> {
+fn read_row(reader: &mut RowReader<'_>) -> Option<Row> {
     Some(Row {
         producer: Producer { id: reader.i64()?, epoch: reader.i16()? },
         last_sequence: reader.i32()?,

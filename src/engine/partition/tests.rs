@@ -36,9 +36,9 @@ pub(super) struct Sent {
     pub(super) txn: Option<&'static str>,
 }
 
-pub(super) fn header(sent: &Sent) -> Header {
+pub(super) fn header(sent: &Sent) -> BatchHeader {
     let attributes = if sent.txn.is_some() { 0x10 } else { 0 };
-    Header {
+    BatchHeader {
         attributes,
         producer_id: sent.id,
         producer_epoch: sent.epoch,
@@ -85,10 +85,10 @@ pub(super) fn now(ms: i64) -> Now {
     Now { mono_ms: ms, wall_ms: 1_700_000_000_000 + ms }
 }
 
-pub(super) fn answer(result: Result<Admission, NotAdmitted>) -> Expected {
+pub(super) fn answer(result: Result<AdmittedBatch, NotAdmitted>) -> Expected {
     match result {
-        Ok(Admission::Append { base_offset }) => At(base_offset),
-        Ok(Admission::Duplicate { base_offset, .. }) => Repeat(base_offset),
+        Ok(AdmittedBatch::Append { base_offset }) => At(base_offset),
+        Ok(AdmittedBatch::Duplicate { base_offset, .. }) => Repeat(base_offset),
         Err(NotAdmitted::Refused(refusal)) => No(refusal),
         Err(NotAdmitted::Unverified) => Unverified,
         Err(NotAdmitted::Deciding) => Deciding,
@@ -96,12 +96,12 @@ pub(super) fn answer(result: Result<Admission, NotAdmitted>) -> Expected {
 }
 
 /// Everything that a batch could have changed.
-fn trace(partition: &Partition) -> (Vec<u8>, Offset, Vec<OpenTransaction>) {
+fn trace(partition: &PartitionState) -> (Vec<u8>, Offset, Vec<OpenTransaction>) {
     (partition.snapshot(), partition.log_end(), partition.open_transactions().collect())
 }
 
-pub(super) fn give(epoch: Epoch, txn_no: u64) -> Grant {
-    Grant {
+pub(super) fn give(epoch: Epoch, txn_no: u64) -> WriteGrant {
+    WriteGrant {
         txn: TXN.into(),
         producer: Producer { id: P, epoch },
         txn_no,
@@ -111,7 +111,7 @@ pub(super) fn give(epoch: Epoch, txn_no: u64) -> Grant {
 }
 
 fn check(story: &str, steps: &[Step]) {
-    let mut partition = Partition::new(0, 0);
+    let mut partition = PartitionState::new(0, 0);
     let mut ms = 0;
     for (at, step) in steps.iter().enumerate() {
         let place = format!("{story}, step {at}: {step:?}");
@@ -150,7 +150,7 @@ fn check(story: &str, steps: &[Step]) {
             Miss(sent) => partition.pending_retries().record(&header(&sent), RetryCause::Other, now(ms)),
             NoSpace(sent) => partition.pending_retries().record(&header(&sent), RetryCause::Storage, now(ms)),
             Reload => {
-                let mut loaded = Partition::new(partition.log_start(), partition.log_end());
+                let mut loaded = PartitionState::new(partition.log_start(), partition.log_end());
                 loaded.restore(&partition.snapshot(), now(ms)).unwrap();
                 partition = loaded;
             }
@@ -300,7 +300,7 @@ const OVERTAKING: &[(&str, &[Step])] = &[
 /// Refused batches use bounded memory, and the newest ones are kept.
 #[test]
 fn pending_retries_are_bounded() {
-    let mut partition = Partition::new(0, 0);
+    let mut partition = PartitionState::new(0, 0);
     let sent = |id, sequence| header(&Sent { id, ..plain(0, sequence, 1) });
     for id in 0..5000 {
         partition.pending_retries().record(&sent(id, 0), RetryCause::Other, now(id));
@@ -414,10 +414,10 @@ const OTHER: Producer = Producer { id: Q, epoch: 0 };
 const OWNER: Producer = Producer { id: P, epoch: 3 };
 
 /// Q has a transaction at 10, P one at 12.
-fn two_open() -> Partition {
-    let mut partition = Partition::new(0, 10);
+fn two_open() -> PartitionState {
+    let mut partition = PartitionState::new(0, 10);
     partition.grant(give(3, 1));
-    partition.grant(Grant {
+    partition.grant(WriteGrant {
         txn: "b".into(),
         producer: OTHER,
         txn_no: 1,
@@ -434,7 +434,7 @@ fn two_open() -> Partition {
 /// T-501, T-541 R.
 #[test]
 fn first_unstable() {
-    assert_eq!(Partition::new(0, 10).first_unstable(), None);
+    assert_eq!(PartitionState::new(0, 10).first_unstable(), None);
     let mut partition = two_open();
     assert_eq!([P, Q, 7].map(|id| partition.grants.get(id).is_some()), [true, true, false]);
     let begun =
@@ -457,7 +457,7 @@ fn request(producer: Producer, outcome: Outcome) -> MarkerRequest {
 fn markers() {
     let mut partition = two_open();
     let step = partition.apply_marker(&request(OTHER, Outcome::Abort), now(8));
-    let aborted = Aborted { producer_id: Q, first_offset: 10, last_offset: 20, last_stable_offset: 12 };
+    let aborted = AbortedTxn { producer_id: Q, first_offset: 10, last_offset: 20, last_stable_offset: 12 };
     assert_eq!(
         step,
         MarkerStep::Write(AppendedMarker { offset: 20, closes: Some(10), aborted: Some(aborted) }),
@@ -489,8 +489,8 @@ fn describe_producers() {
 /// T-352 R: topics with LogAppendTime report this time.
 #[test]
 fn a_duplicate_reports_the_original_arrival_time() {
-    let mut partition = Partition::new(0, 0);
+    let mut partition = PartitionState::new(0, 0);
     partition.admit(&header(&plain(0, 0, 3)), None, TxnProtocol::Classic, now(5)).unwrap();
     let again = partition.admit(&header(&plain(0, 0, 3)), None, TxnProtocol::Classic, now(50));
-    assert_eq!(again, Ok(Admission::Duplicate { base_offset: 0, last_offset: 2, arrived_wall_ms: now(5).wall_ms }));
+    assert_eq!(again, Ok(AdmittedBatch::Duplicate { base_offset: 0, last_offset: 2, arrived_wall_ms: now(5).wall_ms }));
 }

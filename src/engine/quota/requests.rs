@@ -1,6 +1,6 @@
 //! Validates the entries of AlterClientQuotas and the filter of DescribeClientQuotas.
 
-use super::{Direction, Entity, Name, Rates};
+use super::{EntityName, QuotaDirection, QuotaEntity, QuotaRates};
 use crate::{Refusal, SortedMap, SortedSet};
 
 pub(super) const USER: &str = "user";
@@ -29,7 +29,7 @@ pub struct QuotaChange {
 
 impl QuotaChange {
     /// Returns whom the entry is for, or `None` for an address, which never has a quota.
-    pub fn entity(&self) -> Result<Option<Entity>, QuotaError> {
+    pub fn entity(&self) -> Result<Option<QuotaEntity>, QuotaError> {
         let parts: SortedMap<&str, Option<&str>> =
             self.entity.iter().map(|(kind, name)| (kind.as_str(), name.as_deref())).collect();
         let is_address = parts.keys().eq([&IP]);
@@ -41,21 +41,21 @@ impl QuotaChange {
             return Err(invalid(format!("The name of an entity must have 1 to {MAX_NAME_BYTES} bytes.")));
         }
         let name = |kind| match parts.get(kind) {
-            None => Name::Absent,
-            Some(None) => Name::Default,
-            Some(Some(name)) => Name::Exactly((*name).into()),
+            None => EntityName::Absent,
+            Some(None) => EntityName::Default,
+            Some(Some(name)) => EntityName::Exactly((*name).into()),
         };
-        Ok(is_client.then(|| Entity { user: name(USER), client_id: name(CLIENT_ID) }))
+        Ok(is_client.then(|| QuotaEntity { user: name(USER), client_id: name(CLIENT_ID) }))
     }
 
     /// Applies all operations or none. Removing a quota that is not set succeeds, whatever its key.
-    pub fn applied_to(&self, mut rates: Rates, is_address: bool) -> Result<Rates, QuotaError> {
+    pub fn applied_to(&self, mut rates: QuotaRates, is_address: bool) -> Result<QuotaRates, QuotaError> {
         let mut keys = SortedSet::new();
         for (key, value) in &self.operations {
             if !keys.insert(key) {
                 return Err(invalid(format!("The quota {key:.64} is named twice.")));
             }
-            let direction = Direction::ALL.into_iter().find(|direction| direction.key() == key && !is_address);
+            let direction = QuotaDirection::ALL.into_iter().find(|direction| direction.key() == key && !is_address);
             match (direction, value) {
                 (Some(direction), value) => rates = rates.with(direction, value.map(|v| rate(key, v)).transpose()?),
                 (None, Some(_)) => return Err(not_settable(key, is_address)),
@@ -135,12 +135,12 @@ impl<'a> EntityFilter<'a> {
         Ok(Self { by_type, is_strict })
     }
 
-    pub fn matches(&self, entity: &Entity) -> bool {
-        let part_matches = |kind, name: &Name| match (self.by_type.get(kind), name.borrowed()) {
-            (None, name) => !self.is_strict || name == Name::Absent,
-            (Some(Wanted::Exactly(wanted)), name) => name == Name::Exactly(*wanted),
-            (Some(Wanted::Default), name) => name == Name::Default,
-            (Some(Wanted::Present), name) => name != Name::Absent,
+    pub fn matches(&self, entity: &QuotaEntity) -> bool {
+        let part_matches = |kind, name: &EntityName| match (self.by_type.get(kind), name.borrowed()) {
+            (None, name) => !self.is_strict || name == EntityName::Absent,
+            (Some(Wanted::Exactly(wanted)), name) => name == EntityName::Exactly(*wanted),
+            (Some(Wanted::Default), name) => name == EntityName::Default,
+            (Some(Wanted::Present), name) => name != EntityName::Absent,
         };
         !self.by_type.contains_key(IP) && part_matches(USER, &entity.user) && part_matches(CLIENT_ID, &entity.client_id)
     }

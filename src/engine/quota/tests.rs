@@ -94,12 +94,12 @@ fn the_most_specific_quota_applies() {
     alter(&mut state, "client-id", &[(FETCH, Some(50.0))]);
     for (entity, rate, shared_by) in table {
         let quotas = &state.access().quotas;
-        let expected = Applied { bytes_per_second: rate.into(), shared_by };
-        assert_eq!(quotas.applied(Direction::Produce, "u", "c"), Some(expected), "{entity}");
-        assert_eq!(quotas.applied(Direction::Fetch, "u", "c").unwrap().bytes_per_second, 50, "{entity}");
+        let expected = AppliedQuota { bytes_per_second: rate.into(), shared_by };
+        assert_eq!(quotas.applied(QuotaDirection::Produce, "u", "c"), Some(expected), "{entity}");
+        assert_eq!(quotas.applied(QuotaDirection::Fetch, "u", "c").unwrap().bytes_per_second, 50, "{entity}");
         alter(&mut state, entity, &[(PRODUCE, None)]);
     }
-    assert_eq!(state.access().quotas.applied(Direction::Produce, "u", "c"), None);
+    assert_eq!(state.access().quotas.applied(QuotaDirection::Produce, "u", "c"), None);
 }
 
 ///
@@ -132,7 +132,7 @@ fn filters_select_entities() {
 ///
 #[test]
 fn throttle_times() {
-    let mut usage = Usage::new(10_000);
+    let mut usage = QuotaUsage::new(10_000);
     for (why, account, rate, bytes, now_ms, throttle_ms) in [
         ("ten seconds are free", 1, 1_000, 10_000, 0, 0),
         ("the excess is waited for", 1, 1_000, 500, 0, 500),
@@ -150,7 +150,7 @@ fn throttle_times() {
 
 #[test]
 fn many_client_ids_neither_grow_the_table_nor_clear_a_debt() {
-    let mut usage = Usage::new(10_000);
+    let mut usage = QuotaUsage::new(10_000);
     assert_eq!(usage.charge(0, 1_000, 60_000, 0), 50_000);
     for account in (1..).take(2 * MAX_ACCOUNTS) {
         usage.charge(account, 1_000, 100, 0);

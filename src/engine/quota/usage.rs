@@ -21,13 +21,13 @@ struct Account {
 /// When the table is full, the account that is repaid first makes room. A repaid account equals a new one, so nothing
 /// is lost until more than [`MAX_ACCOUNTS`] are active, and then those that are furthest over their quota stay.
 #[derive(Debug)]
-pub struct Usage {
+pub struct QuotaUsage {
     burst_ns: i128,
     accounts: SortedMap<u64, Account>,
     by_repayment: SortedSet<(i128, u64)>,
 }
 
-impl Usage {
+impl QuotaUsage {
     /// A client that was idle may use `burst_ms` of its quota at once.
     pub fn new(burst_ms: i64) -> Self {
         let burst_ns = i128::from(burst_ms).saturating_mul(NS_PER_MS);

@@ -4,19 +4,19 @@ use std::slice;
 
 /// The entries between two positions, in order.
 #[derive(Debug)]
-pub struct Range<'a, K, V> {
+pub struct MapRange<'a, K, V> {
     pub(super) front: slice::Iter<'a, (K, V)>,
     pub(super) middle: slice::Iter<'a, Vec<(K, V)>>,
     pub(super) back: slice::Iter<'a, (K, V)>,
 }
 
-impl<K, V> Clone for Range<'_, K, V> {
+impl<K, V> Clone for MapRange<'_, K, V> {
     fn clone(&self) -> Self {
         Self { front: self.front.clone(), middle: self.middle.clone(), back: self.back.clone() }
     }
 }
 
-impl<'a, K, V> Iterator for Range<'a, K, V> {
+impl<'a, K, V> Iterator for MapRange<'a, K, V> {
     type Item = (&'a K, &'a V);
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -35,7 +35,7 @@ impl<'a, K, V> Iterator for Range<'a, K, V> {
     }
 }
 
-impl<K, V> DoubleEndedIterator for Range<'_, K, V> {
+impl<K, V> DoubleEndedIterator for MapRange<'_, K, V> {
     fn next_back(&mut self) -> Option<Self::Item> {
         if self.back.len() == 0 {
             self.back = match self.middle.next_back() {
@@ -50,18 +50,18 @@ impl<K, V> DoubleEndedIterator for Range<'_, K, V> {
 
 /// All entries, in order. Unlike a range, it knows how many are left.
 #[derive(Debug)]
-pub struct Iter<'a, K, V> {
-    pub(super) range: Range<'a, K, V>,
+pub struct MapIter<'a, K, V> {
+    pub(super) range: MapRange<'a, K, V>,
     pub(super) left: usize,
 }
 
-impl<K, V> Clone for Iter<'_, K, V> {
+impl<K, V> Clone for MapIter<'_, K, V> {
     fn clone(&self) -> Self {
         Self { range: self.range.clone(), left: self.left }
     }
 }
 
-impl<'a, K, V> Iterator for Iter<'a, K, V> {
+impl<'a, K, V> Iterator for MapIter<'a, K, V> {
     type Item = (&'a K, &'a V);
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -78,26 +78,26 @@ impl<'a, K, V> Iterator for Iter<'a, K, V> {
     }
 }
 
-impl<K, V> DoubleEndedIterator for Iter<'_, K, V> {
+impl<K, V> DoubleEndedIterator for MapIter<'_, K, V> {
     fn next_back(&mut self) -> Option<Self::Item> {
         self.left = self.left.checked_sub(1)?;
         self.range.next_back()
     }
 }
 
-impl<K, V> ExactSizeIterator for Iter<'_, K, V> {}
+impl<K, V> ExactSizeIterator for MapIter<'_, K, V> {}
 
 /// All keys, in order.
 #[derive(Debug)]
-pub struct Keys<'a, K, V>(pub(super) Iter<'a, K, V>);
+pub struct MapKeys<'a, K, V>(pub(super) MapIter<'a, K, V>);
 
-impl<K, V> Clone for Keys<'_, K, V> {
+impl<K, V> Clone for MapKeys<'_, K, V> {
     fn clone(&self) -> Self {
         Self(self.0.clone())
     }
 }
 
-impl<'a, K, V> Iterator for Keys<'a, K, V> {
+impl<'a, K, V> Iterator for MapKeys<'a, K, V> {
     type Item = &'a K;
 
     fn next(&mut self) -> Option<&'a K> {
@@ -113,13 +113,13 @@ impl<'a, K, V> Iterator for Keys<'a, K, V> {
     }
 }
 
-impl<'a, K, V> DoubleEndedIterator for Keys<'a, K, V> {
+impl<'a, K, V> DoubleEndedIterator for MapKeys<'a, K, V> {
     fn next_back(&mut self) -> Option<&'a K> {
         Some(self.0.next_back()?.0)
     }
 }
 
-impl<K, V> ExactSizeIterator for Keys<'_, K, V> {}
+impl<K, V> ExactSizeIterator for MapKeys<'_, K, V> {}
 
 /// All entries in order, with values that can be changed.
 #[derive(Debug)]

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::ops::{Bound, Index, RangeBounds};
 use std::{fmt, mem, slice, vec};
 
-use super::iter::{Iter, IterMut, Keys, Range};
+use super::iter::{IterMut, MapIter, MapKeys, MapRange};
 
 /// A search takes logarithmic time. An insertion or removal moves the entries of one chunk, and seldom the list of chunks.
 ///
@@ -45,7 +45,7 @@ struct Position {
 
 /// See [`SortedMap::get_hinted`]. An outdated hint costs only a comparison.
 #[derive(Debug, Default, Clone)]
-pub struct Hint(Cell<Position>);
+pub struct LookupHint(Cell<Position>);
 
 impl Position {
     const FIRST: Self = Self { chunk: 0, at: 0 };
@@ -92,17 +92,17 @@ impl<K, V> SortedMap<K, V> {
         self.earlier.clear();
     }
 
-    pub fn iter(&self) -> Iter<'_, K, V> {
-        let range = Range { front: slice::Iter::default(), middle: self.earlier.iter(), back: self.last.iter() };
-        Iter { range, left: self.len }
+    pub fn iter(&self) -> MapIter<'_, K, V> {
+        let range = MapRange { front: slice::Iter::default(), middle: self.earlier.iter(), back: self.last.iter() };
+        MapIter { range, left: self.len }
     }
 
     pub fn iter_mut(&mut self) -> IterMut<'_, K, V> {
         IterMut { front: slice::IterMut::default(), middle: self.earlier.iter_mut(), back: self.last.iter_mut() }
     }
 
-    pub fn keys(&self) -> Keys<'_, K, V> {
-        Keys(self.iter())
+    pub fn keys(&self) -> MapKeys<'_, K, V> {
+        MapKeys(self.iter())
     }
 
     pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> + ExactSizeIterator + Clone {
@@ -280,15 +280,15 @@ impl<K, V> SortedMap<K, V> {
         Position { chunk: self.earlier.len(), at: self.last.len() }
     }
 
-    fn between(&self, from: Position, to: Position) -> Range<'_, K, V> {
+    fn between(&self, from: Position, to: Position) -> MapRange<'_, K, V> {
         let first = self.chunk(from.chunk);
         let to = to.max(from);
         if from.chunk == to.chunk {
             let front = first[from.at..to.at].iter();
-            return Range { front, middle: slice::Iter::default(), back: slice::Iter::default() };
+            return MapRange { front, middle: slice::Iter::default(), back: slice::Iter::default() };
         }
         let middle = self.earlier[from.chunk + 1..to.chunk].iter();
-        Range { front: first[from.at..].iter(), middle, back: self.chunk(to.chunk)[..to.at].iter() }
+        MapRange { front: first[from.at..].iter(), middle, back: self.chunk(to.chunk)[..to.at].iter() }
     }
 }
 
@@ -377,7 +377,7 @@ impl<K: Ord, V> SortedMap<K, V> {
 
     /// Like [`get`](Self::get), but first tries the entry that the last call with this hint has found.
     #[inline]
-    pub(crate) fn get_hinted<Q: Ord + ?Sized>(&self, key: &Q, hint: &Hint) -> Option<&V>
+    pub(crate) fn get_hinted<Q: Ord + ?Sized>(&self, key: &Q, hint: &LookupHint) -> Option<&V>
     where
         K: Borrow<Q>,
     {
@@ -431,15 +431,15 @@ impl<K: Ord, V> SortedMap<K, V> {
         Some(self.remove_at(self.find(key).ok()?).1)
     }
 
-    pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
+    pub fn entry(&mut self, key: K) -> MapEntry<'_, K, V> {
         match self.find(&key) {
-            Ok(position) => Entry::Occupied(self.value_mut(position)),
-            Err(position) => Entry::Vacant(Vacant { map: self, position, key }),
+            Ok(position) => MapEntry::Occupied(self.value_mut(position)),
+            Err(position) => MapEntry::Vacant(VacantEntry { map: self, position, key }),
         }
     }
 
     /// A range that ends before it starts is empty.
-    pub fn range<Q: Ord + ?Sized>(&self, range: impl RangeBounds<Q>) -> Range<'_, K, V>
+    pub fn range<Q: Ord + ?Sized>(&self, range: impl RangeBounds<Q>) -> MapRange<'_, K, V>
     where
         K: Borrow<Q>,
     {
@@ -474,19 +474,19 @@ impl<K: Ord, V> SortedMap<K, V> {
 
 /// The place of a key in a map.
 #[derive(Debug)]
-pub enum Entry<'a, K, V> {
+pub enum MapEntry<'a, K, V> {
     Occupied(&'a mut V),
-    Vacant(Vacant<'a, K, V>),
+    Vacant(VacantEntry<'a, K, V>),
 }
 
 #[derive(Debug)]
-pub struct Vacant<'a, K, V> {
+pub struct VacantEntry<'a, K, V> {
     map: &'a mut SortedMap<K, V>,
     position: Position,
     key: K,
 }
 
-impl<'a, K, V> Vacant<'a, K, V> {
+impl<'a, K, V> VacantEntry<'a, K, V> {
     pub fn key(&self) -> &K {
         &self.key
     }
@@ -497,7 +497,7 @@ impl<'a, K, V> Vacant<'a, K, V> {
     }
 }
 
-impl<'a, K, V> Entry<'a, K, V> {
+impl<'a, K, V> MapEntry<'a, K, V> {
     pub fn or_insert_with(self, make: impl FnOnce() -> V) -> &'a mut V {
         match self {
             Self::Occupied(value) => value,
@@ -619,9 +619,9 @@ impl<K, V> IntoIterator for SortedMap<K, V> {
 
 impl<'a, K, V> IntoIterator for &'a SortedMap<K, V> {
     type Item = (&'a K, &'a V);
-    type IntoIter = Iter<'a, K, V>;
+    type IntoIter = MapIter<'a, K, V>;
 
-    fn into_iter(self) -> Iter<'a, K, V> {
+    fn into_iter(self) -> MapIter<'a, K, V> {
         self.iter()
     }
 }

@@ -11,5 +11,5 @@ mod set;
 #[cfg(test)]
 mod tests;
 
-pub use map::{Entry, Hint, SortedMap};
+pub use map::{LookupHint, MapEntry, SortedMap};
 pub use set::SortedSet;

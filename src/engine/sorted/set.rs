@@ -5,7 +5,7 @@ use std::ops::RangeBounds;
 use std::{fmt, vec};
 
 use super::SortedMap;
-use super::iter::Keys;
+use super::iter::MapKeys;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SortedSet<T>(SortedMap<T, ()>);
@@ -27,7 +27,7 @@ impl<T> SortedSet<T> {
         self.0.clear();
     }
 
-    pub fn iter(&self) -> Keys<'_, T, ()> {
+    pub fn iter(&self) -> MapKeys<'_, T, ()> {
         self.0.keys()
     }
 
@@ -188,9 +188,9 @@ impl<T> IntoIterator for SortedSet<T> {
 
 impl<'a, T> IntoIterator for &'a SortedSet<T> {
     type Item = &'a T;
-    type IntoIter = Keys<'a, T, ()>;
+    type IntoIter = MapKeys<'a, T, ()>;
 
-    fn into_iter(self) -> Keys<'a, T, ()> {
+    fn into_iter(self) -> MapKeys<'a, T, ()> {
         self.iter()
     }
 }

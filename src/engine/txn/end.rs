@@ -11,7 +11,7 @@
 //! The decision is stored in one commit with its [`PendingMarkers`]. That row drives the remaining work, both before
 //! and after a crash, and repeating the work is harmless.
 
-use super::{LAST_EPOCH, Ongoing, Txn, TxnState};
+use super::{LAST_EPOCH, OngoingTxn, TxnMetadata, TxnState};
 use crate::coordinator::offsets::{OffsetKey, StoredOffset};
 use crate::partition::{MarkerRequest, TxnProtocol};
 use crate::{Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, TransactionalId};
@@ -31,14 +31,14 @@ pub enum EndCause {
 
 /// How a transaction is to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Resolution {
+pub struct TxnResolution {
     pub outcome: Outcome,
     pub cause: EndCause,
     /// With `EpochPerTransaction`, the epoch rises and the producer may continue with the new one, whatever the cause.
     pub protocol: TxnProtocol,
 }
 
-impl Resolution {
+impl TxnResolution {
     /// An end after which only a producer that requested it with EndTxn may continue.
     pub fn classic(outcome: Outcome, cause: EndCause) -> Self {
         Self { outcome, cause, protocol: TxnProtocol::Classic }
@@ -62,13 +62,18 @@ pub enum EndCheck {
 /// Checks whether an EndTxn may commit or abort. `completing` is set while the id waits for markers.
 ///
 /// # Errors
-/// The errors of [`Txn::check_producer`] come first. `InvalidTxnState` means that no transaction was begun, or that it
+/// The errors of [`TxnMetadata::check_producer`] come first. `InvalidTxnState` means that no transaction was begun, or that it
 /// completed with the opposite outcome. `TransactionAbortable` means that it lacks records, and cannot commit.
-pub fn check_end(txn: &Txn, claimed: Producer, requested: Outcome, completing: bool) -> Result<EndCheck, Refusal> {
+pub fn check_end(
+    txn: &TxnMetadata,
+    claimed: Producer,
+    requested: Outcome,
+    completing: bool,
+) -> Result<EndCheck, Refusal> {
     txn.check_producer(claimed)?;
     match txn.state {
         TxnState::Empty => Err(Refusal::InvalidTxnState),
-        TxnState::Ongoing(Ongoing { lacks_records: true, .. }) if requested == Outcome::Commit => {
+        TxnState::Ongoing(OngoingTxn { lacks_records: true, .. }) if requested == Outcome::Commit => {
             Err(Refusal::TransactionAbortable)
         }
         TxnState::Ongoing(_) => Ok(EndCheck::Decide),
@@ -81,7 +86,7 @@ pub fn check_end(txn: &Txn, claimed: Producer, requested: Outcome, completing: b
 /// The check for EndTxn version 5, whose epoch identifies one transaction (T-255, T-256). A copy that arrives after the
 /// next transaction has begun gets `ProducerFenced` and ends nothing.
 pub(crate) fn check_end_by_epoch(
-    txn: &Txn,
+    txn: &TxnMetadata,
     claimed: Producer,
     requested: Outcome,
     completing: bool,
@@ -103,7 +108,7 @@ pub(crate) fn check_end_by_epoch(
 }
 
 /// Whether the current producer is the successor of `claimed`. A fenced producer has no successor (T-609 R).
-fn is_previous(txn: &Txn, claimed: Producer) -> bool {
+fn is_previous(txn: &TxnMetadata, claimed: Producer) -> bool {
     let id = if claimed.epoch == LAST_EPOCH { txn.previous_producer_id } else { txn.producer.id };
     claimed.epoch >= 0 && claimed == Producer { id, epoch: txn.last_epoch }
 }
@@ -111,11 +116,11 @@ fn is_previous(txn: &Txn, claimed: Producer) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndStep {
     /// The state to store.
-    pub next: Txn,
+    pub next: TxnMetadata,
     /// The producer id and epoch for the markers. Only a classic EndTxn keeps the epoch (T-404).
     pub marker: Producer,
     /// The transaction that ended.
-    pub was: Ongoing,
+    pub was: OngoingTxn,
 }
 
 /// Ends transaction `number`. If the producer is to continue but has no epoch left, it gets the `fresh` producer id
@@ -123,8 +128,14 @@ pub struct EndStep {
 ///
 /// # Errors
 /// `InvalidTxnState` if that transaction is no longer open. A stale seal attempt must not end a later transaction.
-pub fn end(txn: &Txn, number: u64, resolution: Resolution, fresh: i64, now: Now) -> Result<EndStep, Refusal> {
-    let Resolution { outcome, cause, protocol } = resolution;
+pub fn end(
+    txn: &TxnMetadata,
+    number: u64,
+    resolution: TxnResolution,
+    fresh: i64,
+    now: Now,
+) -> Result<EndStep, Refusal> {
+    let TxnResolution { outcome, cause, protocol } = resolution;
     let was = txn.ongoing().filter(|ongoing| ongoing.number == number).ok_or(Refusal::InvalidTxnState)?.clone();
     let continues = protocol == TxnProtocol::EpochPerTransaction;
     let (epoch, last_epoch) = match cause {
@@ -133,7 +144,7 @@ pub fn end(txn: &Txn, number: u64, resolution: Resolution, fresh: i64, now: Now)
         EndCause::NewOwner | EndCause::Timeout | EndCause::Admin => (txn.producer.epoch.saturating_add(1), -1),
     };
     let marker = Producer { id: txn.producer.id, epoch };
-    let next = Txn {
+    let next = TxnMetadata {
         producer: if continues && epoch > LAST_EPOCH { Producer { id: fresh, epoch: 0 } } else { marker },
         last_epoch,
         state: TxnState::Ended { outcome, started_wall_ms: was.started_wall_ms },

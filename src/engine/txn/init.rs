@@ -1,7 +1,7 @@
 //! InitProducerId: assigns a producer id and epoch to a transactional id and fences the previous producer (T-101 to
 //! T-149).
 
-use super::{LAST_EPOCH, Txn, TxnState};
+use super::{LAST_EPOCH, TxnMetadata, TxnState};
 use crate::{Now, Producer, Refusal};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,7 +15,7 @@ pub struct InitRequest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InitStep {
     /// The client owns the id once `next` is stored. `used_fresh` is set if it took the `fresh` producer id.
-    Owned { next: Txn, used_fresh: bool },
+    Owned { next: TxnMetadata, used_fresh: bool },
     /// The previous producer's open transaction must first be aborted with a bumped epoch. The client gets
     /// CONCURRENT_TRANSACTIONS at once and retries (T-140, T-147).
     AbortFirst,
@@ -41,7 +41,7 @@ pub fn check_timeout(timeout_ms: i32, max_ms: i32) -> Result<(), Refusal> {
 /// # Errors
 /// `ProducerFenced` if `expected` is not the current producer. An open transaction is not aborted then (T-113, T-145
 /// R).
-pub fn init(txn: Option<&Txn>, request: InitRequest, fresh: i64, now: Now) -> Result<InitStep, Refusal> {
+pub fn init(txn: Option<&TxnMetadata>, request: InitRequest, fresh: i64, now: Now) -> Result<InitStep, Refusal> {
     let Some(txn) = txn else {
         return Ok(owned(Producer { id: fresh, epoch: 0 }, -1, -1, request, now));
     };
@@ -59,8 +59,12 @@ pub fn init(txn: Option<&Txn>, request: InitRequest, fresh: i64, now: Now) -> Re
     }
     let repeated = request.expected.is_some_and(|pair| pair.epoch != epoch || rotated);
     if repeated {
-        let next =
-            Txn { timeout_ms: request.timeout_ms, state: TxnState::Empty, updated_wall_ms: now.wall_ms, ..txn.clone() };
+        let next = TxnMetadata {
+            timeout_ms: request.timeout_ms,
+            state: TxnState::Empty,
+            updated_wall_ms: now.wall_ms,
+            ..txn.clone()
+        };
         return Ok(InitStep::Owned { next, used_fresh: false });
     }
     let last_epoch = if request.expected.is_some() { epoch } else { -1 };
@@ -75,7 +79,7 @@ pub fn init(txn: Option<&Txn>, request: InitRequest, fresh: i64, now: Now) -> Re
 }
 
 fn owned(producer: Producer, last_epoch: i16, previous: i64, request: InitRequest, now: Now) -> InitStep {
-    let next = Txn {
+    let next = TxnMetadata {
         producer,
         last_epoch,
         previous_producer_id: previous,

@@ -6,7 +6,7 @@
 //! **Requests to the coordinator.** A request is executed if it comes over the connection that has last carried its kind
 //! for the producer, or over one that was alive after that. Any other gets [`Refusal::MayBeLate`] and does nothing. A connection is known
 //! to have been alive when it was opened, if its client has then waited for a response, and when a refusal was sent that
-//! its client has answered by repeating the request. [`Carriers`] has the kinds, and the coordinator keeps them with the id.
+//! its client has answered by repeating the request. [`CarrierConnections`] has the kinds, and the coordinator keeps them with the id.
 //!
 //! **Writes** often have a connection of their own, which is older than the last abort. It is suspected only if the aborted
 //! transaction has lost its connection to the coordinator, or lacks offsets that it has announced.
@@ -19,16 +19,16 @@
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-use super::Ongoing;
+use super::OngoingTxn;
 use crate::known_bugs::{Bug, is_in};
 use crate::{Outcome, Refusal, SortedMap};
 
 /// Orders events within one run of the coordinator. Each new connection and each refusal takes the next tick.
-pub type Tick = u64;
+pub type EventTick = u64;
 
 /// When a connection was last alive, if nothing shows that.
-pub const UNKNOWN: Tick = 0;
-pub const FIRST_TICK: Tick = 1;
+pub const UNKNOWN: EventTick = 0;
+pub const FIRST_TICK: EventTick = 1;
 
 /// How many refused requests and batches a connection remembers, in 8 KiB.
 const MAX_REFUSED: usize = 512;
@@ -48,57 +48,57 @@ pub enum ClientStyle {
 
 /// A request that has just arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Arrival {
+pub struct RequestArrival {
     /// The number of its connection. A connection that the broker has accepted later has a higher one.
     pub connection: u64,
     /// The lowest tick that is not taken yet.
-    pub tick: Tick,
+    pub tick: EventTick,
     pub style: ClientStyle,
     pub is_produce: bool,
 }
 
 /// Where a request has come from, and when.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Origin {
+pub struct RequestOrigin {
     connection: u64,
     /// The last tick at which the connection was known to be alive.
-    alive: Tick,
-    arrived: Tick,
+    alive: EventTick,
+    arrived: EventTick,
     style: ClientStyle,
     is_repeat: bool,
 }
 
 /// The connection that has last carried a kind of request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Carrier {
+pub struct CarrierConnection {
     /// One more than the connection's number, or 0 if there is none.
     rank: u64,
     /// Another connection must have been alive at this tick or later.
-    since: Tick,
+    since: EventTick,
 }
 
-impl Default for Carrier {
+impl Default for CarrierConnection {
     /// The carrier of a producer from before this run. What it has given up then is not known.
     fn default() -> Self {
         Self { rank: 0, since: FIRST_TICK }
     }
 }
 
-impl Origin {
+impl RequestOrigin {
     fn rank(self) -> u64 {
         self.connection.saturating_add(1)
     }
 }
 
-impl Carrier {
+impl CarrierConnection {
     /// The carrier of a new producer, which cannot have given up anything yet.
     const ANY: Self = Self { rank: 0, since: UNKNOWN };
 
-    fn of(origin: Origin) -> Self {
+    fn of(origin: RequestOrigin) -> Self {
         Self { rank: origin.rank(), since: origin.arrived }
     }
 
-    fn check(self, origin: Origin) -> Result<(), Refusal> {
+    fn check(self, origin: RequestOrigin) -> Result<(), Refusal> {
         let is_newest = origin.style == ClientStyle::Serial && origin.alive != UNKNOWN && origin.rank() > self.rank;
         late_unless(origin.rank() == self.rank || origin.alive >= self.since || is_newest)
     }
@@ -110,7 +110,7 @@ fn late_unless(passes: bool) -> Result<(), Refusal> {
 
 /// A request to the coordinator, as far as the rule tells them apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum RequestKind {
     Init,
     AddPartitions,
     AddOffsets,
@@ -120,66 +120,74 @@ pub enum Kind {
 
 /// The carriers of one transactional id. Clients may use a connection of their own for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Carriers {
+pub struct CarrierConnections {
     /// Only an InitProducerId makes an earlier one late. Otherwise a busy zombie could keep its successor out for good.
-    init: Carrier,
+    init: CarrierConnection,
     /// The carrier of AddPartitionsToTxn, AddOffsetsToTxn and EndTxn.
-    control: Carrier,
+    control: CarrierConnection,
     /// The rank of the connection that has begun the open transaction, or 0 if that is not known.
     first_rank: u64,
-    offsets: Carrier,
+    offsets: CarrierConnection,
     /// Offsets that were refused before this tick belong to a transaction that has ended.
-    offsets_ended: Tick,
+    offsets_ended: EventTick,
     /// The last abort after a lost connection. A grant takes it to the partition.
-    pub batches: Carrier,
+    pub batches: CarrierConnection,
     /// Whether a TxnOffsetCommit is known to have followed the last AddOffsetsToTxn.
     has_offsets: bool,
 }
 
-impl Carriers {
+impl CarrierConnections {
     /// The carriers after a successful InitProducerId.
-    pub fn of_new_producer(origin: Origin) -> Self {
-        let any = Carrier::ANY;
-        Self { init: Carrier::of(origin), control: any, offsets: any, batches: any, ..Self::default() }
+    pub fn of_new_producer(origin: RequestOrigin) -> Self {
+        let any = CarrierConnection::ANY;
+        Self { init: CarrierConnection::of(origin), control: any, offsets: any, batches: any, ..Self::default() }
     }
 
     /// Applies the rule to a request of the id's present producer. Applying it again gives the same result.
-    pub fn admit(&mut self, kind: Kind, origin: Origin, open: Option<&Ongoing>) -> Result<(), Refusal> {
+    pub fn admit(
+        &mut self,
+        kind: RequestKind,
+        origin: RequestOrigin,
+        open: Option<&OngoingTxn>,
+    ) -> Result<(), Refusal> {
         match kind {
-            Kind::Init => self.init.check(origin),
-            Kind::AddPartitions => self.admit_control(origin, open),
-            Kind::AddOffsets => self.admit_control(origin, open).map(|()| self.has_offsets = false),
-            Kind::Offsets => self.admit_offsets(origin).map(|()| self.has_offsets = true),
-            Kind::End(outcome) => self.admit_control(origin, open).map(|()| self.end(outcome, open)),
+            RequestKind::Init => self.init.check(origin),
+            RequestKind::AddPartitions => self.admit_control(origin, open),
+            RequestKind::AddOffsets => self.admit_control(origin, open).map(|()| self.has_offsets = false),
+            RequestKind::Offsets => self.admit_offsets(origin).map(|()| self.has_offsets = true),
+            RequestKind::End(outcome) => self.admit_control(origin, open).map(|()| self.end(outcome, open)),
         }
     }
 
-    fn admit_control(&mut self, origin: Origin, open: Option<&Ongoing>) -> Result<(), Refusal> {
+    fn admit_control(&mut self, origin: RequestOrigin, open: Option<&OngoingTxn>) -> Result<(), Refusal> {
         self.control.check(origin)?;
         if open.is_none() {
             self.first_rank = origin.rank();
         }
-        self.control = Carrier::of(origin);
+        self.control = CarrierConnection::of(origin);
         Ok(())
     }
 
-    fn admit_offsets(&mut self, origin: Origin) -> Result<(), Refusal> {
+    fn admit_offsets(&mut self, origin: RequestOrigin) -> Result<(), Refusal> {
         if origin.style == ClientStyle::Serial {
             return self.control.check(origin);
         }
         // The carrier's repeat of offsets that got a retriable error may have been given up too.
         late_unless(!origin.is_repeat || origin.alive >= self.offsets_ended)?;
         self.offsets.check(origin)?;
-        self.offsets = Carrier::of(origin);
+        self.offsets = CarrierConnection::of(origin);
         Ok(())
     }
 
     /// Suspects the connections on which the ending transaction may have given up writes.
-    fn end(&mut self, outcome: Outcome, open: Option<&Ongoing>) {
+    fn end(&mut self, outcome: Outcome, open: Option<&OngoingTxn>) {
         if open.is_some_and(|open| !open.groups.is_empty()) {
             // If the offsets have arrived, only their repeat over another connection can be under way.
-            self.offsets =
-                if self.has_offsets { Carrier { since: self.control.since, ..self.offsets } } else { self.control };
+            self.offsets = if self.has_offsets {
+                CarrierConnection { since: self.control.since, ..self.offsets }
+            } else {
+                self.control
+            };
         }
         if outcome == Outcome::Abort && self.first_rank != self.control.rank {
             self.offsets = self.control;
@@ -192,16 +200,16 @@ impl Carriers {
 /// What a partition knows of the connections that carry one producer's batches in one epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchCarrier {
-    last: Carrier,
+    last: CarrierConnection,
     /// Whether the first batches of the open or the next transaction may have been given up in an earlier one.
     pub(crate) is_doubted: bool,
 }
 
 impl BatchCarrier {
-    pub(crate) const NEW: Self = Self { last: Carrier::ANY, is_doubted: false };
+    pub(crate) const NEW: Self = Self { last: CarrierConnection::ANY, is_doubted: false };
 
-    /// Refuses a batch over a connection that the producer may have left. `granted` is [`Carriers::batches`].
-    pub(crate) fn check(self, granted: Carrier, origin: Origin) -> Result<(), Refusal> {
+    /// Refuses a batch over a connection that the producer may have left. `granted` is [`CarrierConnections::batches`].
+    pub(crate) fn check(self, granted: CarrierConnection, origin: RequestOrigin) -> Result<(), Refusal> {
         if self.is_doubted && !matches!(origin.style, ClientStyle::KeepsBatches | ClientStyle::ReusesSequences) {
             granted.check(origin)?;
             late_unless(origin.rank() == self.last.rank || origin.alive != UNKNOWN)?;
@@ -211,17 +219,17 @@ impl BatchCarrier {
 
     /// Whether the open transaction must fail, because its stored batches may have been late and its producer now writes over
     /// another connection. The sequence check would miss a program that writes only the first of them again, or skips them.
-    pub(crate) fn fails_on_switch(self, origin: Origin) -> bool {
+    pub(crate) fn fails_on_switch(self, origin: RequestOrigin) -> bool {
         let has_switched = origin.style == ClientStyle::ReusesSequences && origin.rank() != self.last.rank;
         self.is_doubted && has_switched
     }
 
     /// Records that a batch is stored, or is a duplicate.
-    pub(crate) fn carry(&mut self, origin: Origin) {
+    pub(crate) fn carry(&mut self, origin: RequestOrigin) {
         // The first batches of a connection that has outlived a leader can be from before any number of commits.
         let is_first = origin.rank() != self.last.rank;
         self.is_doubted |= is_first && origin.alive == UNKNOWN && origin.style == ClientStyle::ReusesSequences;
-        self.last = Carrier::of(origin);
+        self.last = CarrierConnection::of(origin);
     }
 
     /// Keeps the connection that was known before the log was read again.
@@ -232,9 +240,9 @@ impl BatchCarrier {
 
 /// Identifies a request or a batch among those of its connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Fingerprint(u64);
+pub struct RequestFingerprint(u64);
 
-impl Fingerprint {
+impl RequestFingerprint {
     /// The order of the entries does not count, because some clients repeat a request with another order.
     pub fn of(subject: impl Hash, entries: impl IntoIterator<Item: Hash>) -> Self {
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
@@ -244,7 +252,7 @@ impl Fingerprint {
 
 /// Whether a connection was alive when the broker accepted it. A proxy may open it after its client has given it up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum Opening {
+pub enum ConnectionOpening {
     /// Each request so far may have been sent before the first response.
     #[default]
     Unconfirmed,
@@ -256,24 +264,24 @@ pub enum Opening {
 
 /// When a connection was known to be alive. The default is a connection that is older than this run, or a tunnel.
 #[derive(Debug, Clone, Default)]
-pub struct Liveness {
-    opened: Tick,
-    pub opening: Opening,
+pub struct ConnectionLiveness {
+    opened: EventTick,
+    pub opening: ConnectionOpening,
     /// When the last refusal was sent that its client has answered.
-    answered: Tick,
+    answered: EventTick,
     /// What the client is to repeat since `answered`, and when it was refused.
-    refused: SortedMap<Fingerprint, Tick>,
+    refused: SortedMap<RequestFingerprint, EventTick>,
 }
 
-impl Liveness {
-    pub fn opened(at: Tick) -> Self {
+impl ConnectionLiveness {
+    pub fn opened(at: EventTick) -> Self {
         Self { opened: at, ..Self::default() }
     }
 
     /// Returns the origin of a request. Only a repeat answers a refusal, because any other request may have been sent before
     /// it, and be as late as the refused one. That does not hold for a serial client's requests to the coordinator.
-    pub fn arrive(&mut self, arrival: Arrival, prints: &dyn Fn() -> Vec<Fingerprint>) -> Origin {
-        let Arrival { connection, tick, style, is_produce } = arrival;
+    pub fn arrive(&mut self, arrival: RequestArrival, prints: &dyn Fn() -> Vec<RequestFingerprint>) -> RequestOrigin {
+        let RequestArrival { connection, tick, style, is_produce } = arrival;
         let answered = if self.refused.is_empty() {
             None
         } else if style == ClientStyle::Serial && !is_produce {
@@ -285,16 +293,17 @@ impl Liveness {
             self.refused.retain(|_, refused_at| *refused_at > at);
             self.answered = at;
         }
-        let needed = if style == ClientStyle::Serial { Opening::Answered } else { Opening::Confirmed };
+        let needed =
+            if style == ClientStyle::Serial { ConnectionOpening::Answered } else { ConnectionOpening::Confirmed };
         let is_timely = self.opening >= needed || is_in(Bug::OpeningTrusted);
         let alive = if is_timely { self.answered.max(self.opened) } else { self.answered };
-        Origin { connection, alive, arrived: tick, style, is_repeat: answered.is_some() }
+        RequestOrigin { connection, alive, arrived: tick, style, is_repeat: answered.is_some() }
     }
 
     /// Remembers a retriable refusal that is about to be sent. Returns false if there is no room. The connection must then
     /// be closed, and a client that is alive opens another.
     #[must_use]
-    pub fn refuse(&mut self, at: Tick, prints: Vec<Fingerprint>) -> bool {
+    pub fn refuse(&mut self, at: EventTick, prints: Vec<RequestFingerprint>) -> bool {
         let fits = self.refused.len().saturating_add(prints.len()) <= MAX_REFUSED;
         if fits {
             self.refused.extend(prints.into_iter().map(|print| (print, at)));

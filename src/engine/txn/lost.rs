@@ -10,7 +10,7 @@
 //!
 //! An application that sends offsets reads its input again. Its transaction is forgotten once the group has committed them (T-624).
 
-use crate::batch::{Header, add_sequence};
+use crate::batch::{BatchHeader, add_sequence};
 use crate::coordinator::OffsetKey;
 use crate::known_bugs::{Bug, is_in};
 use crate::{Offset, PartitionId, Producer, TransactionalId};
@@ -60,11 +60,11 @@ pub struct UnfinishedTxn {
     pub offsets: Vec<AbortedOffset>,
     /// The partitions in which it has or may have records.
     pub parts: Vec<(PartitionId, TxnRecords)>,
-    pub stage: Stage,
+    pub stage: LostStage,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Stage {
+pub enum LostStage {
     /// A restore has aborted it, and may have taken some of its records.
     Restored,
     /// No commit has arrived since the abort.
@@ -98,12 +98,12 @@ pub enum NoReplay {
 
 impl UnfinishedTxn {
     pub fn is_lost(&self) -> bool {
-        matches!(self.stage, Stage::Lost { .. })
+        matches!(self.stage, LostStage::Lost { .. })
     }
 
     /// Whether its records may be missing for good unless an operator acts.
     pub fn may_need_operator(&self) -> bool {
-        !self.has_offsets && !matches!(self.stage, Stage::Replayed { .. })
+        !self.has_offsets && !matches!(self.stage, LostStage::Replayed { .. })
     }
 
     pub fn bytes(&self) -> usize {
@@ -120,11 +120,11 @@ impl UnfinishedTxn {
     /// again, so a replay of its transaction has to be `forced`.
     pub fn check_replay(&self, forced: bool) -> Result<(), NoReplay> {
         match self.stage {
-            Stage::Restored => Err(NoReplay::Restored),
-            Stage::Aborted(_) => Err(NoReplay::NoCommit),
-            Stage::Replayed { .. } => Err(NoReplay::Replayed),
-            Stage::Lost { .. } if self.has_offsets && !forced => Err(NoReplay::HasOffsets),
-            Stage::Lost { .. } => Ok(()),
+            LostStage::Restored => Err(NoReplay::Restored),
+            LostStage::Aborted(_) => Err(NoReplay::NoCommit),
+            LostStage::Replayed { .. } => Err(NoReplay::Replayed),
+            LostStage::Lost { .. } if self.has_offsets && !forced => Err(NoReplay::HasOffsets),
+            LostStage::Lost { .. } => Ok(()),
         }
     }
 }
@@ -162,7 +162,7 @@ impl BatchPicker {
     }
 
     /// Whether the batch is one of the transaction. It must be shown all batches from the first to the last offset.
-    pub fn picks(&mut self, header: &Header) -> bool {
+    pub fn picks(&mut self, header: &BatchHeader) -> bool {
         if header.producer() != Some(self.producer) || !header.is_transactional() || header.is_control() {
             return false;
         }
@@ -205,7 +205,7 @@ mod tests {
             ("nothing", &[], 0, false),
         ] {
             let mut picker = BatchPicker::new(producer, 10, 19);
-            let stored = batches.iter().map(|&(base_offset, producer_epoch, base_sequence, count)| Header {
+            let stored = batches.iter().map(|&(base_offset, producer_epoch, base_sequence, count)| BatchHeader {
                 attributes: 0x10,
                 producer_id: producer.id,
                 base_offset,

@@ -28,7 +28,7 @@ pub const LAST_EPOCH: Epoch = 32766;
 
 /// The stored state of one transactional id (T-013).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Txn {
+pub struct TxnMetadata {
     /// The producer that currently owns the id.
     pub producer: Producer,
     /// The epoch before the last bump, or -1 if that bump fenced the producer. It identifies a retry (T-125, T-256).
@@ -47,7 +47,7 @@ pub struct Txn {
 pub enum TxnState {
     /// No transaction has begun since InitProducerId.
     Empty,
-    Ongoing(Ongoing),
+    Ongoing(OngoingTxn),
     /// The outcome is final, but markers may still be pending. The start time is kept for tools (T-803).
     Ended {
         outcome: Outcome,
@@ -57,7 +57,7 @@ pub enum TxnState {
 
 /// An open transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ongoing {
+pub struct OngoingTxn {
     /// Identifies the transaction among those of all ids. The epoch cannot, because classic transactions share it.
     pub number: u64,
     /// The added partitions. Each gets a marker, even if it has no records (T-405).
@@ -91,7 +91,7 @@ pub struct StagedOffset {
     pub position: ConsumerOffset,
     /// The member of the group that the request has named. It is not stored.
     pub member: Option<MemberId>,
-    pub overtaken: Option<Box<Overtaken>>,
+    pub overtaken: Option<Box<OvertakenOffset>>,
 }
 
 impl StagedOffset {
@@ -110,7 +110,7 @@ impl StagedOffset {
 
 /// The plain commits that have passed a staged offset, and share the fate of its transaction (T-625).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Overtaken {
+pub struct OvertakenOffset {
     pub earlier: Option<EarlierCommit>,
     pub later: Option<LaterCommit>,
 }
@@ -141,14 +141,14 @@ pub struct TxnClaim<'a> {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Addition {
+pub enum TxnAddition {
     /// AddPartitionsToTxn.
     Parts(Arc<SortedSet<PartitionId>>),
     /// AddOffsetsToTxn.
     Group(GroupId),
 }
 
-impl Addition {
+impl TxnAddition {
     pub fn of_parts(parts: impl IntoIterator<Item = PartitionId>) -> Self {
         Self::Parts(Arc::new(parts.into_iter().collect()))
     }
@@ -162,12 +162,12 @@ impl Addition {
     }
 }
 
-impl Ongoing {
+impl OngoingTxn {
     pub fn new(number: u64, now: Now) -> Self {
         // The empty collections are shared until they change.
-        static EMPTY: LazyLock<Ongoing> = LazyLock::new(|| {
+        static EMPTY: LazyLock<OngoingTxn> = LazyLock::new(|| {
             let (parts, groups, staged) = Default::default();
-            Ongoing { number: 0, parts, groups, staged, started_wall_ms: 0, since_mono_ms: 0, lacks_records: false }
+            OngoingTxn { number: 0, parts, groups, staged, started_wall_ms: 0, since_mono_ms: 0, lacks_records: false }
         });
         Self { number, started_wall_ms: now.wall_ms, since_mono_ms: now.mono_ms, ..EMPTY.clone() }
     }
@@ -183,8 +183,8 @@ impl Ongoing {
     }
 }
 
-impl Txn {
-    pub fn ongoing(&self) -> Option<&Ongoing> {
+impl TxnMetadata {
+    pub fn ongoing(&self) -> Option<&OngoingTxn> {
         match &self.state {
             TxnState::Ongoing(ongoing) => Some(ongoing),
             TxnState::Empty | TxnState::Ended { .. } => None,
@@ -216,21 +216,27 @@ impl Txn {
 
     /// Handles AddPartitionsToTxn and AddOffsetsToTxn (T-212, T-231). Returns `None` if nothing changes. `number` is
     /// used if this begins a transaction.
-    pub fn add(&self, claimed: Producer, addition: &Addition, number: u64, now: Now) -> Result<Option<Self>, Refusal> {
+    pub fn add(
+        &self,
+        claimed: Producer,
+        addition: &TxnAddition,
+        number: u64,
+        now: Now,
+    ) -> Result<Option<Self>, Refusal> {
         self.check_producer(claimed)?;
-        let mut ongoing = self.ongoing().cloned().unwrap_or_else(|| Ongoing::new(number, now));
+        let mut ongoing = self.ongoing().cloned().unwrap_or_else(|| OngoingTxn::new(number, now));
         let grew = match addition {
-            Addition::Parts(parts) if ongoing.parts.is_empty() => {
+            TxnAddition::Parts(parts) if ongoing.parts.is_empty() => {
                 ongoing.parts = Arc::clone(parts);
                 !parts.is_empty()
             }
-            Addition::Parts(parts) if parts.is_subset(&ongoing.parts) => false,
-            Addition::Parts(parts) => {
+            TxnAddition::Parts(parts) if parts.is_subset(&ongoing.parts) => false,
+            TxnAddition::Parts(parts) => {
                 Arc::make_mut(&mut ongoing.parts).extend(parts.iter().copied());
                 true
             }
-            Addition::Group(group) if ongoing.groups.contains(group) => false,
-            Addition::Group(group) => {
+            TxnAddition::Group(group) if ongoing.groups.contains(group) => false,
+            TxnAddition::Group(group) => {
                 Arc::make_mut(&mut ongoing.groups).insert(group.clone());
                 true
             }
@@ -267,7 +273,7 @@ impl Txn {
 
     /// Checks that a transaction is open and that `part` was added to it (T-222). A Produce that fails this check gets
     /// INVALID_TXN_STATE.
-    pub(crate) fn may_write(&self, claimed: Producer, part: PartitionId) -> Result<&Ongoing, Refusal> {
+    pub(crate) fn may_write(&self, claimed: Producer, part: PartitionId) -> Result<&OngoingTxn, Refusal> {
         self.check_producer(claimed)?;
         self.ongoing().filter(|ongoing| ongoing.parts.contains(&part)).ok_or(Refusal::InvalidTxnState)
     }

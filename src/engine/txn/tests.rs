@@ -9,7 +9,7 @@ use super::end::{
 };
 use super::init::{InitRequest, InitStep, check_timeout, expected_producer, init};
 use super::*;
-use crate::txn::end::Resolution;
+use crate::txn::end::TxnResolution;
 
 const P: i64 = 7;
 const FRESH: i64 = 900;
@@ -22,8 +22,8 @@ fn producer(epoch: Epoch) -> Producer {
     Producer { id: P, epoch }
 }
 
-fn ongoing(parts: &[i64], groups: &[&str]) -> Ongoing {
-    Ongoing {
+fn ongoing(parts: &[i64], groups: &[&str]) -> OngoingTxn {
+    OngoingTxn {
         number: 5,
         parts: Arc::new(parts.iter().copied().map(PartitionId).collect()),
         groups: Arc::new(groups.iter().copied().map(GroupId::from).collect()),
@@ -38,9 +38,9 @@ fn ended(outcome: Outcome) -> TxnState {
     TxnState::Ended { outcome, started_wall_ms: 77 }
 }
 
-fn txn(epoch: Epoch, last_epoch: Epoch, state: TxnState) -> Txn {
+fn txn(epoch: Epoch, last_epoch: Epoch, state: TxnState) -> TxnMetadata {
     let producer = producer(epoch);
-    Txn { producer, last_epoch, previous_producer_id: -1, timeout_ms: 60_000, state, updated_wall_ms: 1 }
+    TxnMetadata { producer, last_epoch, previous_producer_id: -1, timeout_ms: 60_000, state, updated_wall_ms: 1 }
 }
 
 /// The result of InitProducerId: the producer, the last epoch, the previous producer id, and whether a fresh id was
@@ -52,7 +52,7 @@ enum Line {
     Refused(Refusal),
 }
 
-fn run(before: Option<&Txn>, pair: Option<(i64, Epoch)>) -> Line {
+fn run(before: Option<&TxnMetadata>, pair: Option<(i64, Epoch)>) -> Line {
     let expected = pair.map(|(id, epoch)| Producer { id, epoch });
     match init(before, InitRequest { timeout_ms: 5_000, expected }, FRESH, now(3)) {
         Ok(InitStep::Owned { next, used_fresh }) => {
@@ -72,8 +72,8 @@ fn init_by_state_and_pair() {
     let idle = |epoch, last| txn(epoch, last, TxnState::Empty);
     let done = |epoch, last| txn(epoch, last, ended(Outcome::Commit));
     let open = |epoch, last| txn(epoch, last, TxnState::Ongoing(ongoing(&[1], &[])));
-    let rotated = Txn { previous_producer_id: 3, ..txn(0, 32_766, TxnState::Empty) };
-    let table: &[(&str, Option<Txn>, Option<(i64, Epoch)>, Line)] = &[
+    let rotated = TxnMetadata { previous_producer_id: 3, ..txn(0, 32_766, TxnState::Empty) };
+    let table: &[(&str, Option<TxnMetadata>, Option<(i64, Epoch)>, Line)] = &[
         ("T-111", None, None, Owns(FRESH, 0, -1, -1, true)),
         ("T-119, T-123", None, Some((P, 4)), Owns(FRESH, 0, -1, -1, true)),
         ("T-122 Empty", Some(idle(4, 3)), None, Owns(P, 5, -1, P, false)),
@@ -124,7 +124,7 @@ fn epochs_that_an_application_sees() {
         (&[I, Begin, TakeOver, I], &[(FRESH, 0), (FRESH, 2)]),
     ];
     for (actions, wanted) in table {
-        let mut id: Option<Txn> = None;
+        let mut id: Option<TxnMetadata> = None;
         let mut given = Vec::new();
         for action in *actions {
             let holder = id.as_ref().map(|txn| txn.producer);
@@ -136,19 +136,19 @@ fn epochs_that_an_application_sees() {
                     id = Some(next);
                 }
                 Begin => {
-                    let addition = Addition::of_parts([PartitionId(1)]);
+                    let addition = TxnAddition::of_parts([PartitionId(1)]);
                     id = id.unwrap().add(holder.unwrap(), &addition, 9, now(0)).unwrap();
                 }
                 Commit => {
                     id = Some(
-                        end(&id.unwrap(), 9, Resolution::classic(Outcome::Commit, EndCause::Client), -1, now(0))
+                        end(&id.unwrap(), 9, TxnResolution::classic(Outcome::Commit, EndCause::Client), -1, now(0))
                             .unwrap()
                             .next,
                     )
                 }
                 TakeOver => {
                     id = Some(
-                        end(&id.unwrap(), 9, Resolution::classic(Outcome::Abort, EndCause::NewOwner), -1, now(0))
+                        end(&id.unwrap(), 9, TxnResolution::classic(Outcome::Abort, EndCause::NewOwner), -1, now(0))
                             .unwrap()
                             .next,
                     )
@@ -159,7 +159,7 @@ fn epochs_that_an_application_sees() {
     }
     // The last epoch is fenced with 32767, which no client is given. A new producer id follows.
     let open = txn(32_766, -1, TxnState::Ongoing(ongoing(&[1], &[])));
-    let fence = end(&open, 5, Resolution::classic(Outcome::Abort, EndCause::NewOwner), -1, now(0)).unwrap();
+    let fence = end(&open, 5, TxnResolution::classic(Outcome::Abort, EndCause::NewOwner), -1, now(0)).unwrap();
     assert_eq!(fence.marker.epoch, 32_767);
     assert_eq!(run(Some(&fence.next), None), Line::Owns(FRESH, 0, -1, P, true));
     assert_eq!(fence.next.check_producer(producer(32_767)), Err(Refusal::ProducerFenced), "no client has this epoch");
@@ -190,7 +190,7 @@ fn pairs_and_timeouts_of_a_request() {
 
 #[test]
 fn adding_to_a_transaction() {
-    let parts = |parts: &[i64]| Addition::of_parts(parts.iter().copied().map(PartitionId));
+    let parts = |parts: &[i64]| TxnAddition::of_parts(parts.iter().copied().map(PartitionId));
     let open = txn(3, -1, TxnState::Ongoing(ongoing(&[1, 2], &["g"])));
     let owners: &[(&str, Producer, Refusal)] = &[
         ("T-212 row 5", Producer { id: P + 1, epoch: 3 }, Refusal::InvalidProducerIdMapping),
@@ -204,7 +204,7 @@ fn adding_to_a_transaction() {
         assert_eq!(open.may_stage(*claimed, &GroupId::from("g")), Err(*refusal), "{rule}");
     }
     assert_eq!(open.add(producer(3), &parts(&[1]), 6, now(20)), Ok(None), "T-212 row 8");
-    assert_eq!(open.add(producer(3), &Addition::Group("g".into()), 6, now(20)), Ok(None), "T-232");
+    assert_eq!(open.add(producer(3), &TxnAddition::Group("g".into()), 6, now(20)), Ok(None), "T-232");
     let grown = open.add(producer(3), &parts(&[2, 3]), 6, now(20)).unwrap().unwrap();
     let after = grown.ongoing().unwrap();
     assert_eq!((after.number, after.parts.len(), after.since_mono_ms), (5, 3, 10), "T-212 row 9, T-602");
@@ -277,18 +277,18 @@ fn end_by_cause() {
     let table: &[(&str, EndCause, Epoch, Epoch)] =
         &[("T-404", EndCause::Client, 3, 2), ("T-141", EndCause::NewOwner, 4, -1), ("T-603", EndCause::Timeout, 4, -1)];
     for (rule, cause, epoch, last_epoch) in table {
-        let ended = end(&open, 5, Resolution::classic(Outcome::Abort, *cause), -1, now(50)).unwrap();
+        let ended = end(&open, 5, TxnResolution::classic(Outcome::Abort, *cause), -1, now(50)).unwrap();
         assert_eq!((ended.marker, ended.next.producer), (producer(*epoch), producer(*epoch)), "{rule}");
         assert_eq!(ended.next.last_epoch, *last_epoch, "{rule}");
         let kept = TxnState::Ended { outcome: Outcome::Abort, started_wall_ms: 1_000_010 };
         assert_eq!(ended.next.state, kept, "T-019, T-803 {rule}");
     }
     assert!(
-        end(&open, 4, Resolution::classic(Outcome::Commit, EndCause::Client), -1, now(50)).is_err(),
+        end(&open, 4, TxnResolution::classic(Outcome::Commit, EndCause::Client), -1, now(50)).is_err(),
         "another transaction's seal is void"
     );
     let over = txn(3, 2, ended(Outcome::Abort));
-    assert!(end(&over, 5, Resolution::classic(Outcome::Commit, EndCause::Client), -1, now(50)).is_err());
+    assert!(end(&over, 5, TxnResolution::classic(Outcome::Commit, EndCause::Client), -1, now(50)).is_err());
 }
 
 #[test]
@@ -297,7 +297,7 @@ fn timeouts_count_from_the_first_add() {
     assert_eq!(txn(1, -1, ended(Outcome::Abort)).deadline_mono_ms(), None, "T-605");
     let open = txn(1, -1, TxnState::Ongoing(ongoing(&[], &[])));
     assert_eq!(open.deadline_mono_ms(), Some(60_010), "T-601, T-602");
-    let far = Txn { timeout_ms: i32::MAX, ..open };
+    let far = TxnMetadata { timeout_ms: i32::MAX, ..open };
     assert_eq!(far.deadline_mono_ms(), Some(10 + i64::from(i32::MAX)));
 }
 

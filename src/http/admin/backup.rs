@@ -7,16 +7,16 @@ use oncelog_engine::access::Operation;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_runtime::owners::backup::{BackupFiles, BackupPoint, BackupRefusal, LEASE_MS, TailCut, identity_of};
 
-use super::Ops;
+use super::BrokerOps;
 use crate::ApiError;
 use crate::ApiResult;
 use crate::caller::Requester;
 use crate::query::{Parameter, Query, decoded};
 use crate::response::SHUTTING_DOWN;
-use crate::routes::{ADMIN, Audit, Route, Sent, Site, change};
+use crate::routes::{ADMIN, Audit, HttpRoute, Sent, Site, change};
 
 /// Kafka has no such request, so a backup needs Alter on the cluster, which can grant all other rights.
-pub(super) const ROUTES: &[Route] = &[ADMIN.post("/v1/backup/{step..}", |site, caller, [step, ..], sent| {
+pub(super) const ROUTES: &[HttpRoute] = &[ADMIN.post("/v1/backup/{step..}", |site, caller, [step, ..], sent| {
     change(
         Audit::new("backup", step).only_if_denied(),
         caller.needs_on_cluster(Operation::Alter),
@@ -76,7 +76,7 @@ async fn execute(site: &Site, name: &str, sent: Sent<'_>) -> ApiResult {
     }
 }
 
-impl Ops {
+impl BrokerOps {
     fn describe_snapshot(&self, snapshot: BackupPoint) -> Result<BackupStart, String> {
         let BackupPoint { number, wall_ms, pause, log_bytes, parts } = snapshot;
         let root = &self.config.data_dir;

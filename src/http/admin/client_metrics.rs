@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use hyper::StatusCode;
 
-use oncelog_admin_api::Page;
+use oncelog_admin_api::ListPage;
 use oncelog_admin_api::{ClientReport, DataPoint, ReportingClient};
 use oncelog_engine::Refusal;
 use oncelog_engine::access::Operation;
-use oncelog_engine::client_metrics::Report;
+use oncelog_engine::client_metrics::MetricsReport;
 use oncelog_wire::otlp::{self, SampleKind};
 
 use crate::ApiError;
 use crate::ApiResult;
-use crate::routes::{ADMIN, Route, Site, read};
+use crate::routes::{ADMIN, HttpRoute, Site, read};
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     ADMIN
         .get("/v1/client-metrics", |site, caller, _, _| read(caller.needs_on_cluster(Operation::Describe), list(site))),
     ADMIN.get("/v1/client-metrics/{id..}", |site, caller, [id, ..], _| {
@@ -26,7 +26,7 @@ pub(super) const ROUTES: &[Route] = &[
 async fn list(site: &Site) -> ApiResult {
     let mut items: Vec<_> = reports(site).iter().map(|report| reporting_client(report)).collect();
     items.sort_by(|a, b| a.client_id.cmp(&b.client_id));
-    site.reply(Page::whole(items))
+    site.reply(ListPage::whole(items))
 }
 
 async fn describe(site: &Site, id: &str) -> ApiResult {
@@ -41,11 +41,11 @@ async fn describe(site: &Site, id: &str) -> ApiResult {
     }
 }
 
-fn reports(site: &Site) -> Vec<Arc<Report>> {
+fn reports(site: &Site) -> Vec<Arc<MetricsReport>> {
     site.ops().map_or_else(|_| Vec::new(), |ops| ops.broker.client_reports().current(ops.broker.clock().now()))
 }
 
-fn reporting_client(report: &Report) -> ReportingClient {
+fn reporting_client(report: &MetricsReport) -> ReportingClient {
     let client = &report.client;
     let host = &client.source_address;
     let port = &client.source_port;
@@ -63,7 +63,7 @@ fn reporting_client(report: &Report) -> ReportingClient {
     }
 }
 
-fn client_report(report: &Report) -> Result<ClientReport, Refusal> {
+fn client_report(report: &MetricsReport) -> Result<ClientReport, Refusal> {
     let mut metrics = Vec::with_capacity(report.data_points);
     otlp::read(&report.payload, |sample| {
         let kind = match sample.kind {

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use oncelog_admin_api::ClientPage;
-use oncelog_admin_api::{DEFAULT_LIMIT, MAX_LIMIT, Page};
+use oncelog_admin_api::{DEFAULT_LIMIT, ListPage, MAX_LIMIT};
 use oncelog_engine::access::Operation;
 use oncelog_engine::activity::ClientSummary;
 use oncelog_runtime::waiting::futures::blocking;
 
 use crate::ApiResult;
-use crate::routes::{BOTH, Route, Site, read};
+use crate::routes::{BOTH, HttpRoute, Site, read};
 use crate::{ApiError, Caller};
 
-pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/clients", |site, caller, _, given| {
+pub(super) const ROUTES: &[HttpRoute] = &[BOTH.get("/v1/clients", |site, caller, _, given| {
     let topic = given.take::<String>("topic", "a topic")?;
     let limit = given.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)?;
     // Users and hosts belong to no topic or group, so they need the right that client metrics need.
@@ -35,5 +35,5 @@ async fn list(site: &Site, caller: &Caller, topic: Option<String>, limit: usize)
     for topics in list.items.iter_mut().flat_map(|client| [&mut client.wrote, &mut client.read]) {
         topics.retain(|topic| catalog.topic(topic).is_some() && caller.sees_topic(topic));
     }
-    site.reply(ClientPage { page: Page { total, items: list.items }, is_complete: list.is_complete })
+    site.reply(ClientPage { page: ListPage { total, items: list.items }, is_complete: list.is_complete })
 }

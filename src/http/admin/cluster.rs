@@ -2,17 +2,17 @@
 
 use hyper::StatusCode;
 
-use oncelog_admin_api::{ClusterView, Handover, MemberView, Upgrade};
+use oncelog_admin_api::{ClusterView, HandoverReport, MemberView, UpgradeReport};
 use oncelog_engine::access::Operation;
-use oncelog_runtime::cluster::{Description, Leadership};
+use oncelog_runtime::cluster::{BrokerDescription, Leadership};
 
 use crate::ApiError;
 use crate::ApiResult;
 use crate::query::Query;
 use crate::response::SHUTTING_DOWN;
-use crate::routes::{ADMIN, Audit, Route, Sent, Site, bounded, change};
+use crate::routes::{ADMIN, Audit, HttpRoute, Sent, Site, bounded, change};
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     ADMIN.get("/v1/cluster", |site, caller, _, _| {
         bounded(caller.needs_on_cluster(Operation::Describe), async { site.reply(cluster_view(leadership(site)?)) })
     }),
@@ -26,7 +26,7 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 pub(crate) fn cluster_view(leadership: &Leadership) -> ClusterView {
-    let member = |member: &Description| {
+    let member = |member: &BrokerDescription| {
         let listeners = member.contact.iter().flat_map(|contact| &contact.listeners);
         MemberView {
             node_id: member.node,
@@ -70,7 +70,10 @@ async fn hand_over(site: &Site, sent: Sent<'_>) -> ApiResult {
     let leadership = leadership(site)?;
     let named = successor(sent.query()?).map_err(ApiError::invalid)?;
     let candidates = leadership.request_handover(named).await.map_err(ApiError::conflict)?;
-    site.reply_with(StatusCode::ACCEPTED, Handover { from: leadership.writer.replicated_state().node_id(), candidates })
+    site.reply_with(
+        StatusCode::ACCEPTED,
+        HandoverReport { from: leadership.writer.replicated_state().node_id(), candidates },
+    )
 }
 
 async fn upgrade(site: &Site) -> ApiResult {
@@ -85,7 +88,7 @@ async fn upgrade(site: &Site) -> ApiResult {
     ops.broker.store_lifetimes(&ops.config).await.map_err(unstored)?;
     let is_confirmed = ops.broker.confirm_lead().await;
     if is_confirmed {
-        site.reply(Upgrade { previous_format, format })
+        site.reply(UpgradeReport { previous_format, format })
     } else {
         Err(ApiError::unavailable(SHUTTING_DOWN))
     }

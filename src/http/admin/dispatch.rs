@@ -8,7 +8,7 @@ use hyper::{Request, StatusCode};
 use oncelog_broker::net::tunnel::HttpPort;
 use oncelog_engine::access::Operation;
 
-use super::{Gate, Purpose, State, health};
+use super::{AdminAuthenticator, AdminState, Purpose, health};
 use crate::ApiReply;
 use crate::connections::Remote;
 use crate::parameters::Parameters;
@@ -22,7 +22,12 @@ const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions,
 const MAX_BODY_BYTES: usize = 16 << 10;
 
 /// Handles one request.
-pub(super) async fn route(state: State, gate: &Gate, request: Request<Incoming>, remote: &Remote) -> FullResponse {
+pub(super) async fn route(
+    state: AdminState,
+    gate: &AdminAuthenticator,
+    request: Request<Incoming>,
+    remote: &Remote,
+) -> FullResponse {
     let (head, body) = request.into_parts();
     match routes::find(HttpPort::Admin, head.method.as_str(), head.uri.path()) {
         Ok(found) => admit(state, gate, found, head, body, remote).await.unwrap_or_else(|error| gate.challenge(error)),
@@ -37,8 +42,8 @@ pub(super) async fn route(state: State, gate: &Gate, request: Request<Incoming>,
 }
 
 async fn admit(
-    state: State,
-    gate: &Gate,
+    state: AdminState,
+    gate: &AdminAuthenticator,
     (target, names): (Target, Names),
     head: Parts,
     body: Incoming,
@@ -76,7 +81,7 @@ async fn admit(
             let requester = caller.requester(&head.headers).map_err(ApiError::forbidden)?;
             let body = request_body::read(body, MAX_BODY_BYTES, "The body is larger than 16 KiB.").await?;
             // Rights are read again, because they may have been revoked while a slow client sent the body.
-            let caller = if let State::Running(ops) = &state { caller.renewed(&ops.broker)? } else { caller };
+            let caller = if let AdminState::Running(ops) = &state { caller.renewed(&ops.broker)? } else { caller };
             let work = async move {
                 let author = caller.author(&requester);
                 let query = head.uri.query().unwrap_or_default();

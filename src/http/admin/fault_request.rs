@@ -2,7 +2,7 @@
 
 use oncelog_broker::api::faults::{LOSABLE, TRANSACTIONAL, can_inject_error};
 use oncelog_engine::{GroupId, TransactionalId};
-use oncelog_runtime::owners::faults::{Fault, MAX_FAULT_COUNT, MAX_FAULT_MS, RequestPattern};
+use oncelog_runtime::owners::faults::{InjectedFault, MAX_FAULT_COUNT, MAX_FAULT_MS, RequestPattern};
 use oncelog_wire::{Api, codes};
 
 use crate::query::Query;
@@ -18,7 +18,7 @@ pub(super) enum FaultRequest {
     /// Arms the probe for all groups but these.
     Probe(Vec<GroupId>),
     /// Activates a fault until it has triggered `count` times or `lasts_ms` has passed.
-    Inject { fault: Fault, count: u32, lasts_ms: i64 },
+    Inject { fault: InjectedFault, count: u32, lasts_ms: i64 },
     /// Removes the fault with this number, or all faults.
     Lift(Option<u64>),
 }
@@ -82,11 +82,11 @@ impl FaultRequest {
             LIFT => Self::Lift(params.number("number", u64::MAX)?),
             HOLD_MARKERS => {
                 let id = params.query.take("transactional_id")?.map(|id| TransactionalId::from(id.as_str()));
-                let fault = Fault::HoldMarkers { id, hold_ms: params.lasts_ms()? };
+                let fault = InjectedFault::HoldMarkers { id, hold_ms: params.lasts_ms()? };
                 Self::Inject { fault, count: 1, lasts_ms: MAX_FAULT_MS }
             }
-            DISK_FULL => Self::Inject { fault: Fault::DiskFull, count: 1, lasts_ms: params.lasts_ms()? },
-            FAIL_MARKERS => Self::Inject { fault: Fault::FailMarkers, count: 1, lasts_ms: params.lasts_ms()? },
+            DISK_FULL => Self::Inject { fault: InjectedFault::DiskFull, count: 1, lasts_ms: params.lasts_ms()? },
+            FAIL_MARKERS => Self::Inject { fault: InjectedFault::FailMarkers, count: 1, lasts_ms: params.lasts_ms()? },
             _ => {
                 let requests = params.requests()?;
                 let fault = if name == ERROR {
@@ -94,9 +94,9 @@ impl FaultRequest {
                     if requests.api == Api::Produce.key() && code == codes::DUPLICATE_SEQUENCE_NUMBER {
                         return Err(DUPLICATE_NOT_ALLOWED.to_owned());
                     }
-                    Fault::Error(requests, code)
+                    InjectedFault::Error(requests, code)
                 } else {
-                    Fault::LoseAnswer(requests)
+                    InjectedFault::LoseAnswer(requests)
                 };
                 let count = params.number("count", u64::from(MAX_FAULT_COUNT))?.unwrap_or(1);
                 let count = u32::try_from(count).unwrap_or(MAX_FAULT_COUNT);

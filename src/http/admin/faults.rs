@@ -1,6 +1,6 @@
 //! `/v1/faults` injects and lifts faults for testing applications.
 
-use oncelog_admin_api::Page;
+use oncelog_admin_api::ListPage;
 use oncelog_admin_api::{FaultResponse, FaultView, ProbeReport, ResetReport};
 use oncelog_engine::TransactionalId;
 use oncelog_engine::access::Operation;
@@ -10,19 +10,19 @@ use oncelog_monitoring::{fault_view, probe_report};
 use oncelog_runtime::broker::declared::planned;
 use oncelog_runtime::owners::faults::{FaultSpec, MAX_FAULTS};
 
-use super::Ops;
+use super::BrokerOps;
 use super::fault_request::FaultRequest;
 use super::transactions::unavailable;
 use crate::ApiResult;
 use crate::caller::Requester;
 use crate::response::OpsError;
-use crate::routes::{ADMIN, Audit, Route, Sent, Site, bounded, change, read};
+use crate::routes::{ADMIN, Audit, HttpRoute, Sent, Site, bounded, change, read};
 use crate::{ApiError, Caller};
 
 /// Kafka has no such requests, so faults need Alter on the cluster, which can grant all other rights.
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     ADMIN.get("/v1/faults", |site, caller, _, _| {
-        bounded(caller.needs_on_cluster(Operation::Alter), async { site.reply(Page::whole(active(site)?)) })
+        bounded(caller.needs_on_cluster(Operation::Alter), async { site.reply(ListPage::whole(active(site)?)) })
     }),
     ADMIN.get("/v1/faults/probe", |site, caller, _, _| read(caller.needs_on_cluster(Operation::Alter), verdicts(site))),
     ADMIN.post("/v1/faults/{name..}", |site, caller, [name, ..], sent| {
@@ -59,7 +59,7 @@ fn active(site: &Site) -> Result<Vec<FaultView>, ApiError> {
     Ok(faults.active(now).into_iter().map(|active| fault_view(active, now)).collect())
 }
 
-impl Ops {
+impl BrokerOps {
     async fn verdicts(&self) -> Result<ProbeReport, OpsError> {
         probe_report(&self.broker).await.map_err(unavailable)?.ok_or_else(|| OpsError::Conflict(NOT_ARMED.to_owned()))
     }
@@ -129,7 +129,7 @@ impl Ops {
                 }
                 let now = self.broker.clock().now();
                 let items = lifted.into_iter().map(|lifted| fault_view(lifted, now));
-                Ok(FaultResponse::Lifted(Page::whole(items.collect())))
+                Ok(FaultResponse::Lifted(ListPage::whole(items.collect())))
             }
         }
     }

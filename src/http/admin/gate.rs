@@ -7,10 +7,10 @@ use base64::prelude::BASE64_STANDARD;
 use hyper::header::{HeaderMap, HeaderValue, WWW_AUTHENTICATE};
 use hyper::{Method, StatusCode};
 
-use oncelog_auth::tls::Acceptor;
-use oncelog_auth::{Passwords, same_secret};
+use oncelog_auth::tls::TlsServer;
+use oncelog_auth::{PasswordChecker, same_secret};
 use oncelog_config::{Config, Secret};
-use oncelog_engine::access::{Access, Permissions, Policy, Principal};
+use oncelog_engine::access::{AccessRules, AclPolicy, Permissions, Principal};
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::policy::policy_of;
 
@@ -22,13 +22,13 @@ use crate::origin::{has_own_host, header, is_from_browser, is_from_other_page, i
 use crate::response::FullResponse;
 
 /// The admin port's TLS and authentication.
-pub struct Gate {
+pub struct AdminAuthenticator {
     pub(super) settings: oncelog_config::Admin,
-    pub(super) tls: Option<Arc<Acceptor>>,
+    pub(super) tls: Option<Arc<TlsServer>>,
     requires: Requirement,
     trusts_loopback: bool,
-    access: Box<dyn Fn() -> Option<Arc<Access>> + Send + Sync>,
-    policy: Option<Policy>,
+    access: Box<dyn Fn() -> Option<Arc<AccessRules>> + Send + Sync>,
+    policy: Option<AclPolicy>,
     attempts: Attempts,
 }
 
@@ -58,17 +58,17 @@ impl Requirement {
     }
 }
 
-impl Gate {
+impl AdminAuthenticator {
     /// Without a broker there are neither users nor ACLs, and only tokens are accepted.
-    pub fn new(config: &Config, tls: Option<Arc<Acceptor>>, broker: Option<Arc<Broker>>) -> Self {
+    pub fn new(config: &Config, tls: Option<Arc<TlsServer>>, broker: Option<Arc<Broker>>) -> Self {
         Self::with_users(config, tls, move || broker.as_ref().map(|broker| broker.access()))
     }
 
     /// `access` returns the current users and ACLs, if there are any yet.
     pub fn with_users(
         config: &Config,
-        tls: Option<Arc<Acceptor>>,
-        access: impl Fn() -> Option<Arc<Access>> + Send + Sync + 'static,
+        tls: Option<Arc<TlsServer>>,
+        access: impl Fn() -> Option<Arc<AccessRules>> + Send + Sync + 'static,
     ) -> Self {
         let requires = Requirement::of(config);
         let policy = policy_of(&config.acl);
@@ -183,7 +183,7 @@ impl Gate {
         let pair = String::from_utf8(BASE64_STANDARD.decode(encoded).ok()?).ok()?;
         let (user, password) = pair.split_once(':')?;
         let access = (self.access)()?;
-        let is_right = Passwords::new().check(&access, remote.address.ip(), user, password).await;
+        let is_right = PasswordChecker::new().check(&access, remote.address.ip(), user, password).await;
         is_right.then(|| Identity::User(Principal::user(user)))
     }
 }

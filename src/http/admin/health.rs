@@ -6,12 +6,12 @@ use oncelog_engine::access::Operation;
 use oncelog_monitoring::render;
 use oncelog_runtime::events::readiness::Readiness;
 
-use super::State;
+use super::AdminState;
 use crate::Caller;
 use crate::response::{FullResponse, build_response, text};
-use crate::routes::{ADMIN, Route, Target};
+use crate::routes::{ADMIN, HttpRoute, Target};
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     ADMIN.route("GET", "/livez", Target::Live),
     ADMIN.route("GET", "/readyz", Target::Ready),
     ADMIN.route("GET", "/metrics", Target::Metrics),
@@ -33,13 +33,13 @@ pub(super) fn live() -> FullResponse {
 }
 
 /// Returns 200 if clients can be served and 503 otherwise, with one line for each reason or warning.
-pub(super) fn ready(state: &State, caller: Option<&Caller>) -> FullResponse {
+pub(super) fn ready(state: &AdminState, caller: Option<&Caller>) -> FullResponse {
     let readiness = match state {
-        State::Running(ops) => ops.readiness(),
-        State::Waiting { member: Some((membership, keys, _)), .. } => {
+        AdminState::Running(ops) => ops.readiness(),
+        AdminState::Waiting { member: Some((membership, keys, _)), .. } => {
             membership.readiness().with_warning(keys.problem())
         }
-        State::Waiting { why, .. } => Readiness { ready: false, reasons: vec![why.lock().clone()] },
+        AdminState::Waiting { why, .. } => Readiness { ready: false, reasons: vec![why.lock().clone()] },
     };
     let readiness = redacted(readiness, caller);
     let (status, first) =
@@ -48,10 +48,10 @@ pub(super) fn ready(state: &State, caller: Option<&Caller>) -> FullResponse {
     text(status, &std::iter::once(first).chain(reasons).collect::<String>())
 }
 
-pub(super) async fn scrape(state: &State) -> FullResponse {
+pub(super) async fn scrape(state: &AdminState) -> FullResponse {
     let rendered = match state {
-        State::Running(ops) => ops.monitor.scrape().await,
-        State::Waiting { metrics, member, .. } => {
+        AdminState::Running(ops) => ops.monitor.scrape().await,
+        AdminState::Waiting { metrics, member, .. } => {
             if let Some((membership, _, connected)) = &member {
                 connected.clients.set_gauges(metrics);
                 membership.set_gauges(metrics);

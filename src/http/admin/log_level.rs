@@ -8,12 +8,12 @@ use crate::ApiError;
 use crate::ApiResult;
 use crate::caller::Requester;
 use crate::query::Query;
-use crate::routes::{ADMIN, Audit, Route, Sent, Site, bounded, change};
+use crate::routes::{ADMIN, Audit, HttpRoute, Sent, Site, bounded, change};
 
 const DEFAULT_DURATION_MS: i64 = 900_000;
 
 /// Kafka asks for the same rights for its loggers.
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     ADMIN.get(LOG_LEVEL_PATH, |site, caller, _, _| {
         bounded(caller.needs_on_cluster(Operation::DescribeConfigs), async { show(site) })
     }),

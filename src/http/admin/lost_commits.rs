@@ -2,24 +2,24 @@
 
 use serde::Deserialize;
 
-use oncelog_admin_api::{DEFAULT_LIMIT, LostCommit, LostPartition, LostState, Page};
+use oncelog_admin_api::{DEFAULT_LIMIT, ListPage, LostCommit, LostPartition, LostState};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::coordinator::unfinished::Numbered;
-use oncelog_engine::txn::lost::{AbortedBy, NoReplay, Stage, TxnRecords, replay_id};
+use oncelog_engine::coordinator::unfinished::NumberedTxn;
+use oncelog_engine::txn::lost::{AbortedBy, LostStage, NoReplay, TxnRecords, replay_id};
 use oncelog_engine::{PartitionId, Refusal, SortedMap};
 use oncelog_metrics::OperatorAction;
 use oncelog_monitoring::named;
-use oncelog_runtime::replay::{Found, Replay, ReplayError};
+use oncelog_runtime::replay::{CommitReplay, LostRecords, ReplayError};
 
-use super::Ops;
+use super::BrokerOps;
 use super::transactions::unavailable;
 use crate::caller::Requester;
 use crate::query::Query;
-use crate::routes::{Audit, BOTH, Change, FILTERED, Route, Sent, Site, change, read};
+use crate::routes::{Audit, BOTH, Change, FILTERED, HttpRoute, Sent, Site, change, read};
 use crate::{ApiError, Caller};
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     BOTH.get("/v1/lost-commits", |site, caller, _, given| {
         let prefix = given.text("prefix")?;
         let id = Some(given.text("transactional_id")?).filter(|id| !id.is_empty());
@@ -82,14 +82,14 @@ fn number(text: &str) -> Result<u64, ApiError> {
     text.parse().map_err(|_| ApiError::invalid(format!("{text:?} is not the number of a lost commit")))
 }
 
-impl Ops {
+impl BrokerOps {
     /// Lists the commits that are lost, oldest first. For one id, it lists all its transactions that are kept.
     async fn lost_commits(
         &self,
         id: Option<&str>,
         prefix: &str,
         caller: &Caller,
-    ) -> Result<Page<LostCommit>, ApiError> {
+    ) -> Result<ListPage<LostCommit>, ApiError> {
         let mut all = self.broker.unfinished_txns().await.map_err(unavailable)?;
         all.retain(|kept| id.map_or(kept.txn.is_lost(), |id| kept.txn.id.as_str() == id));
         all.retain(|kept| kept.txn.id.as_str().starts_with(prefix) && caller.sees_transaction(kept.txn.id.as_str()));
@@ -100,14 +100,15 @@ impl Ops {
         }
         let catalog = self.broker.catalog();
         let items = all.iter().take(DEFAULT_LIMIT).map(|kept| view(kept, &[], &catalog, caller)).collect();
-        Ok(Page { total, items })
+        Ok(ListPage { total, items })
     }
 
     /// Reads the records that a replay would write. It needs the same rights as the replay.
     async fn inspect_lost_commit(&self, number: u64, caller: &Caller) -> Result<LostCommit, ApiError> {
         let lost = self.find_lost_commit(number, caller).await?;
         self.may_replay(&lost, caller)?;
-        let found = Replay::new(&*self.broker, &lost).inspect().await.map_err(|error| self.replay_error(error))?;
+        let found =
+            CommitReplay::new(&*self.broker, &lost).inspect().await.map_err(|error| self.replay_error(error))?;
         Ok(view(&lost, &found, &self.broker.catalog(), caller))
     }
 
@@ -160,9 +161,9 @@ impl Ops {
         Ok(LostCommit { state: LostState::Replayed, ..view(&replayed, &found, &self.broker.catalog(), caller) })
     }
 
-    async fn run_replay(&self, lost: &Numbered, forced: bool) -> Result<Vec<Found>, ApiError> {
+    async fn run_replay(&self, lost: &NumberedTxn, forced: bool) -> Result<Vec<LostRecords>, ApiError> {
         let running = self.monitor.replays.begin(lost);
-        let result = Replay::new(&*self.broker, lost).run(forced).await;
+        let result = CommitReplay::new(&*self.broker, lost).run(forced).await;
         drop(running);
         if result == Err(ReplayError::Overtaken) && !self.monitor.replays.any(|other| other.number == lost.number) {
             let all = self.broker.unfinished_txns().await.map_err(unavailable)?;
@@ -177,14 +178,14 @@ impl Ops {
         result.map_err(|error| self.replay_error(error))
     }
 
-    async fn find_lost_commit(&self, number: u64, caller: &Caller) -> Result<Numbered, ApiError> {
+    async fn find_lost_commit(&self, number: u64, caller: &Caller) -> Result<NumberedTxn, ApiError> {
         let all = self.broker.unfinished_txns().await.map_err(unavailable)?;
         let found = all.into_iter().find(|kept| kept.number == number && caller.sees_transaction(kept.txn.id.as_str()));
         found.ok_or_else(|| ApiError::unknown(format!("there is no lost commit with the number {number}")))
     }
 
     /// The caller must be allowed to write the same records with the same transactional id.
-    fn may_replay(&self, lost: &Numbered, caller: &Caller) -> Result<(), ApiError> {
+    fn may_replay(&self, lost: &NumberedTxn, caller: &Caller) -> Result<(), ApiError> {
         caller.needs(Operation::Write, ResourceType::TransactionalId, lost.txn.id.as_str())?;
         let catalog = self.broker.catalog();
         for (topic, _) in lost.txn.parts.iter().filter_map(|(part, _)| catalog.part(*part)) {
@@ -234,17 +235,22 @@ impl Ops {
     }
 }
 
-fn view(Numbered { number, txn }: &Numbered, found: &[Found], catalog: &Catalog, caller: &Caller) -> LostCommit {
+fn view(
+    NumberedTxn { number, txn }: &NumberedTxn,
+    found: &[LostRecords],
+    catalog: &Catalog,
+    caller: &Caller,
+) -> LostCommit {
     let (state, commit_unix_ms, replayed_unix_ms) = match txn.stage {
-        Stage::Restored => (LostState::Restored, None, None),
-        Stage::Aborted(AbortedBy::Timeout) => (LostState::TimedOut, None, None),
-        Stage::Aborted(AbortedBy::Operator) => (LostState::Aborted, None, None),
-        Stage::Lost { commit_wall_ms } => (LostState::Lost, Some(commit_wall_ms), None),
-        Stage::Replayed { commit_wall_ms, replayed_wall_ms } => {
+        LostStage::Restored => (LostState::Restored, None, None),
+        LostStage::Aborted(AbortedBy::Timeout) => (LostState::TimedOut, None, None),
+        LostStage::Aborted(AbortedBy::Operator) => (LostState::Aborted, None, None),
+        LostStage::Lost { commit_wall_ms } => (LostState::Lost, Some(commit_wall_ms), None),
+        LostStage::Replayed { commit_wall_ms, replayed_wall_ms } => {
             (LostState::Replayed, Some(commit_wall_ms), Some(replayed_wall_ms))
         }
     };
-    let found: SortedMap<PartitionId, &Found> = found.iter().map(|found| (found.part, found)).collect();
+    let found: SortedMap<PartitionId, &LostRecords> = found.iter().map(|found| (found.part, found)).collect();
     let partition = |(part, records): &(PartitionId, TxnRecords)| {
         let (first_offset, last_offset) = match *records {
             TxnRecords::Between { first, last } => (Some(first), Some(last)),

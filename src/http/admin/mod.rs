@@ -30,19 +30,19 @@ use tokio::sync::watch;
 
 use oncelog_auth::KeyStatus;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::Membership;
+use oncelog_runtime::cluster::ClusterMembership;
 use oncelog_runtime::events::fencing::ConnectedClients;
 
 use super::caller::Identity;
 use super::connections::{self, Listening, Remote};
 use super::response::FullResponse;
-use super::routes::Route;
-pub use gate::Gate;
+use super::routes::HttpRoute;
+pub use gate::AdminAuthenticator;
 use gate::Purpose;
 pub(crate) use health::redacted;
-pub use ops::Ops;
+pub use ops::BrokerOps;
 
-pub(crate) const ROUTES: &[&[Route]] = &[
+pub(crate) const ROUTES: &[&[HttpRoute]] = &[
     health::ROUTES,
     transactions::ROUTES,
     lost_commits::ROUTES,
@@ -63,23 +63,23 @@ pub(super) const READ_ONLY: &str = "the admin port is read-only: admin.read_only
 
 /// What the port serves.
 #[derive(Clone)]
-pub enum State {
-    Running(Arc<Ops>),
+pub enum AdminState {
+    Running(Arc<BrokerOps>),
     /// There is no broker until its data directory is back, or until it leads its cluster.
     Waiting {
         metrics: Arc<Metrics>,
         why: Arc<Mutex<String>>,
         /// A follower is ready if it can pass its clients on.
-        member: Option<(Arc<Membership>, KeyStatus, Arc<ConnectedClients>)>,
+        member: Option<(Arc<ClusterMembership>, KeyStatus, Arc<ConnectedClients>)>,
     },
 }
 
-pub struct Port {
-    pub state: State,
-    pub gate: Gate,
+pub struct AdminServer {
+    pub state: AdminState,
+    pub gate: AdminAuthenticator,
 }
 
-impl Port {
+impl AdminServer {
     pub(super) fn listening(&self, listener: TcpListener) -> Listening {
         Listening { listener, name: "admin", tls: self.gate.tls.clone(), is_secured: self.gate.is_secured() }
     }
@@ -109,8 +109,8 @@ impl Port {
 }
 
 /// Serves until `stop` becomes true, then waits briefly for running requests.
-pub async fn serve(listener: TcpListener, state: State, gate: Gate, stop: watch::Receiver<bool>) {
-    let port = Arc::new(Port { state, gate });
+pub async fn serve(listener: TcpListener, state: AdminState, gate: AdminAuthenticator, stop: watch::Receiver<bool>) {
+    let port = Arc::new(AdminServer { state, gate });
     let listening = port.listening(listener);
     connections::serve(
         listening,

@@ -7,19 +7,19 @@ use tokio::sync::Semaphore;
 
 use oncelog_admin_api::ListenerView;
 use oncelog_auth::KeyStatus;
-use oncelog_broker::telemetry::Traces;
+use oncelog_broker::telemetry::BrokerTracer;
 use oncelog_config::{Config, ListenerName};
 use oncelog_engine::access::Operation;
-use oncelog_monitoring::Monitor;
+use oncelog_monitoring::BrokerMonitor;
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::events::readiness::Readiness;
-use oncelog_runtime::events::timelines::Timelines;
+use oncelog_runtime::events::timelines::TxnTimelines;
 
 use crate::ApiError;
 use crate::ApiReply;
-use crate::routes::{BOTH, Budget, Route, Site, bounded};
+use crate::routes::{BOTH, Budget, HttpRoute, Site, bounded};
 
-pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/listeners", |site, caller, _, _| {
+pub(super) const ROUTES: &[HttpRoute] = &[BOTH.get("/v1/listeners", |site, caller, _, _| {
     bounded(caller.needs_on_cluster(Operation::DescribeConfigs), async move {
         let listeners = site.ops().map_or_else(|_| Vec::new(), |ops| ops.listeners());
         match site {
@@ -33,30 +33,30 @@ pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/listeners", |site, caller, _
 })];
 
 /// What the handlers of both ports work with. `transactions`, `lost_commits`, `whole`, `history`, `faults` and `backup` add their methods.
-pub struct Ops {
+pub struct BrokerOps {
     pub broker: Arc<Broker>,
     pub config: Arc<Config>,
     /// The port that each listener is bound to.
     pub bound: Vec<(ListenerName, u16)>,
-    pub monitor: Arc<Monitor>,
+    pub monitor: Arc<BrokerMonitor>,
     /// The transactions that the console displays, or `None` if it is off.
-    pub timelines: Option<Arc<Timelines>>,
+    pub timelines: Option<Arc<TxnTimelines>>,
     pub(super) history_scans: Arc<Semaphore>,
     pub token_keys: KeyStatus,
     pub(crate) budget: Budget,
 }
 
-impl Ops {
+impl BrokerOps {
     pub fn new(
         broker: Arc<Broker>,
         config: Arc<Config>,
         bound: Vec<(ListenerName, u16)>,
-        traces: Option<Arc<Traces>>,
-        timelines: Option<Arc<Timelines>>,
+        traces: Option<Arc<BrokerTracer>>,
+        timelines: Option<Arc<TxnTimelines>>,
     ) -> Self {
         Self {
             budget: Budget::of(config.memory.answer_bytes),
-            monitor: Arc::new(Monitor::new(Arc::clone(&broker), Arc::clone(&config), traces)),
+            monitor: Arc::new(BrokerMonitor::new(Arc::clone(&broker), Arc::clone(&config), traces)),
             broker,
             config,
             bound,

@@ -6,9 +6,9 @@ use tokio::task::JoinHandle;
 use oncelog_admin_api::ActionReport;
 use oncelog_admin_api::client::AdminPort;
 use oncelog_config::{Config, ConsoleBind, HostPort, ListenerName};
-use oncelog_engine::txn::Addition;
+use oncelog_engine::txn::TxnAddition;
 use oncelog_engine::{GroupId, TransactionalId};
-use oncelog_server::Dependencies;
+use oncelog_server::BrokerDependencies;
 
 use super::*;
 use crate::connections::MAX_HEAD_BYTES;
@@ -18,8 +18,8 @@ const OPERATOR: &str = "Host: x\r\nConnection: close\r\nX-Oncelog-Operator:  ada
 
 /// A broker in which `a/b` and `b` have a transaction open, and `idle` has none.
 struct TestBroker {
-    ops: Arc<Ops>,
-    running: oncelog_server::Running,
+    ops: Arc<BrokerOps>,
+    running: oncelog_server::RunningBroker,
     _dir: TempDir,
 }
 
@@ -32,30 +32,34 @@ impl TestBroker {
         config.console.bind = ConsoleBind::Off;
         config.storage.reserve_bytes = 0;
         config.faults.enabled = has_faults;
-        let running = oncelog_server::start(config.clone(), Dependencies::real(&config)).await.unwrap();
+        let running = oncelog_server::start(config.clone(), BrokerDependencies::real(&config)).await.unwrap();
         let broker = Arc::clone(&running.broker);
         for name in ["a/b", "b", "idle"] {
             let id = TransactionalId::from(name);
             let producer = broker.init_producer(Some(id.clone()), 900_000, None, None).await.unwrap();
             if name != "idle" {
-                broker.add_to_txn(id, producer, Addition::Group(GroupId::from("g")), None).await.unwrap();
+                broker.add_to_txn(id, producer, TxnAddition::Group(GroupId::from("g")), None).await.unwrap();
             }
         }
         let (timelines, bound) = (console::timelines(&config, broker.clock()), vec![(ListenerName::External, 2)]);
-        Self { ops: Arc::new(Ops::new(broker, Arc::new(config), bound, None, Some(timelines))), running, _dir: dir }
+        Self {
+            ops: Arc::new(BrokerOps::new(broker, Arc::new(config), bound, None, Some(timelines))),
+            running,
+            _dir: dir,
+        }
     }
 
     async fn port(&self) -> Running {
-        let running = start(State::Running(Arc::clone(&self.ops))).await;
+        let running = start(AdminState::Running(Arc::clone(&self.ops))).await;
         #[expect(clippy::disallowed_methods, reason = "it samples for the server under test")]
         drop(tokio::spawn(Arc::clone(&self.ops.monitor).run(running.stop.subscribe())));
         running
     }
 }
 
-fn waiting() -> State {
+fn waiting() -> AdminState {
     let metrics = Arc::new(Metrics::new(&Config::builtin(), &[]).unwrap());
-    State::Waiting { metrics, why: Arc::new(Mutex::new("the data is gone".to_owned())), member: None }
+    AdminState::Waiting { metrics, why: Arc::new(Mutex::new("the data is gone".to_owned())), member: None }
 }
 
 struct Running {
@@ -64,12 +68,13 @@ struct Running {
     serving: JoinHandle<()>,
 }
 
-async fn start(state: State) -> Running {
+async fn start(state: AdminState) -> Running {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let (stop, stopping) = watch::channel(false);
     #[expect(clippy::disallowed_methods, reason = "the server under test")]
-    let serving = tokio::spawn(serve(listener, state, Gate::new(&Config::builtin(), None, None), stopping));
+    let serving =
+        tokio::spawn(serve(listener, state, AdminAuthenticator::new(&Config::builtin(), None, None), stopping));
     Running { port, stop, serving }
 }
 

@@ -4,23 +4,23 @@ use std::sync::Arc;
 
 use hyper::StatusCode;
 
-use oncelog_admin_api::{Action, ActionReport, BlockedPartition, Page, Transaction};
+use oncelog_admin_api::{ActionReport, BlockedPartition, ListPage, TxnAction, TxnView};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::coordinator::describe::{SeenTxn, TxnFilter};
 use oncelog_engine::{Producer, Refusal, TransactionalId};
 use oncelog_metrics::{FencingReason, OperatorAction};
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::ChangeAuthor;
 use oncelog_runtime::events::timelines::PastFencing;
 
-use super::Ops;
+use super::BrokerOps;
 use crate::ApiResult;
 use crate::caller::Requester;
 use crate::response::{OpsError, SHUTTING_DOWN};
-use crate::routes::{Audit, BOTH, Change, FILTERED, Route, Sent, Site, change, read};
+use crate::routes::{Audit, BOTH, Change, FILTERED, HttpRoute, Sent, Site, change, read};
 use crate::{ApiError, Caller, rights};
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     BOTH.get("/v1/transactions", |site, caller, _, given| {
         let filter = given.filter()?;
         read(FILTERED, async move { site.reply(site.ops()?.list_transactions(filter, caller).await?) })
@@ -28,8 +28,12 @@ pub(super) const ROUTES: &[Route] = &[
     BOTH.get("/v1/transactions/{id}", |site, caller, [id, ..], _| {
         read(caller.needs(Operation::Describe, ResourceType::TransactionalId, id), describe(site, id.clone(), caller))
     }),
-    BOTH.post("/v1/transactions/{id}/abort", |site, caller, [id, ..], sent| act(site, caller, Action::Abort, id, sent)),
-    BOTH.post("/v1/transactions/{id}/fence", |site, caller, [id, ..], sent| act(site, caller, Action::Fence, id, sent)),
+    BOTH.post("/v1/transactions/{id}/abort", |site, caller, [id, ..], sent| {
+        act(site, caller, TxnAction::Abort, id, sent)
+    }),
+    BOTH.post("/v1/transactions/{id}/fence", |site, caller, [id, ..], sent| {
+        act(site, caller, TxnAction::Fence, id, sent)
+    }),
     BOTH.get("/v1/partitions/blocked", |site, caller, _, _| {
         read(FILTERED, async move { site.reply(site.ops()?.blocked(caller).await?) })
     }),
@@ -47,7 +51,7 @@ async fn describe(site: &Site, id: String, caller: &Caller) -> ApiResult {
 fn act<'a>(
     site: &'a Site,
     caller: &'a Caller,
-    action: Action,
+    action: TxnAction,
     id: &'a str,
     sent: Sent<'a>,
 ) -> Result<Change<'a>, ApiError> {
@@ -61,9 +65,9 @@ fn act<'a>(
     change(Audit::new(action.name(), id).only_if_denied(), rights::to_act(caller, action, id), work)
 }
 
-impl Ops {
+impl BrokerOps {
     /// Lists transactional ids, with the oldest open transaction first.
-    async fn list_transactions(&self, filter: TxnFilter, caller: &Caller) -> Result<Page<Transaction>, ApiError> {
+    async fn list_transactions(&self, filter: TxnFilter, caller: &Caller) -> Result<ListPage<TxnView>, ApiError> {
         let find = TxnFilter { visible_to: Some(caller.permissions.clone()), ..filter };
         let (total, found) = self.broker.find_txns(find).await.map_err(|_| self.no_reply_error(caller))?;
         let catalog = self.broker.catalog();
@@ -71,7 +75,7 @@ impl Ops {
         let mut items: Vec<_> =
             found.iter().map(|described| self.monitor.transaction_of(described, &catalog, now)).collect();
         items.iter_mut().for_each(|transaction| caller.redact(transaction));
-        Ok(Page { total, items })
+        Ok(ListPage { total, items })
     }
 
     /// Explains why the coordinator does not reply. A storage error names files, so it needs the same right as the
@@ -81,7 +85,7 @@ impl Ops {
         ApiError::unavailable(why.unwrap_or(SHUTTING_DOWN))
     }
 
-    pub(crate) async fn describe_transaction(&self, id: String) -> Result<Transaction, OpsError> {
+    pub(crate) async fn describe_transaction(&self, id: String) -> Result<TxnView, OpsError> {
         let ids = vec![TransactionalId::from(id.as_str())];
         let described = self.broker.describe_txns(ids).await.map_err(unavailable)?.into_iter().next();
         let described = described.and_then(Result::ok).ok_or(OpsError::Unknown)?;
@@ -89,7 +93,7 @@ impl Ops {
     }
 
     /// Lists the partitions whose `read_committed` consumers are blocked, with the longest blocked first.
-    pub async fn blocked(&self, caller: &Caller) -> Result<Page<BlockedPartition>, ApiError> {
+    pub async fn blocked(&self, caller: &Caller) -> Result<ListPage<BlockedPartition>, ApiError> {
         self.monitor.blocked_partitions(&caller.permissions).await.ok_or_else(|| self.no_reply_error(caller))
     }
 
@@ -97,7 +101,7 @@ impl Ops {
     /// the client disconnects.
     pub(crate) async fn execute_action(
         &self,
-        action: Action,
+        action: TxnAction,
         id: String,
         seen: SeenTxn,
         requester: Requester,
@@ -130,21 +134,21 @@ impl Ops {
 
     async fn act_on(
         &self,
-        action: Action,
+        action: TxnAction,
         id: &str,
         seen: SeenTxn,
-        author: &Author,
+        author: &ChangeAuthor,
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
         let before = self.describe_transaction(id.to_owned()).await?;
         rights::to_end(caller, &before).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let key = TransactionalId::from(id);
         let (mut acted, counted) = match action {
-            Action::Abort => (
+            TxnAction::Abort => (
                 self.run_action(id, action.name(), self.broker.abort_txn(Some(author), key, seen)).await?,
                 OperatorAction::Abort,
             ),
-            Action::Fence => {
+            TxnAction::Fence => {
                 let fencing =
                     self.broker.fence_producer(Some(author), key, seen, self.config.transactions.max_timeout_ms_of(id));
                 (self.run_action(id, action.name(), fencing).await?, OperatorAction::Fence)

@@ -11,20 +11,20 @@ use tokio::time::Instant;
 use oncelog_admin_api::{PastTransaction, SentOffset, TopicPartition, WholeTransaction, WrittenPartition};
 use oncelog_engine::RecordLocation;
 use oncelog_engine::access::{Operation, ResourceType};
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::coordinator::describe::KafkaTxnState;
-use oncelog_engine::history::{Ended, Span};
+use oncelog_engine::history::{OffsetSpan, RecordedOutcome};
 use oncelog_engine::{Offset, PartitionId, Producer, Refusal};
 use oncelog_monitoring::{is_visible, named};
-use oncelog_runtime::events::timelines::{InPartition, Timeline};
+use oncelog_runtime::events::timelines::{InPartition, TxnTimeline};
 use oncelog_runtime::reading::transactions::MAX_HEADS;
-use oncelog_runtime::reading::walk::Direction;
+use oncelog_runtime::reading::walk::WalkDirection;
 use oncelog_runtime::waiting::futures::blocking;
 
-use super::Ops;
+use super::BrokerOps;
 use super::history::query::HistoryQuery;
 use crate::query::parse;
-use crate::routes::{BOTH, FILTERED, Route, read};
+use crate::routes::{BOTH, FILTERED, HttpRoute, read};
 use crate::{ApiError, Caller};
 
 const MARKER_SEARCH_TIME: Duration = Duration::from_secs(5);
@@ -34,12 +34,12 @@ const ENTRY_PAGES: usize = 2;
 /// The first and last offset of each run of a transaction's records, or `None` if some are gone or take too long to find.
 type Ranges = Option<Vec<[Offset; 2]>>;
 
-pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/transaction-of-record", |site, caller, _, given| {
+pub(super) const ROUTES: &[HttpRoute] = &[BOTH.get("/v1/transaction-of-record", |site, caller, _, given| {
     let record = given.record()?;
     read(FILTERED, async move { site.reply(site.ops()?.whole_transaction(record, caller).await?) })
 })];
 
-impl Ops {
+impl BrokerOps {
     /// It needs Read on the record's topic, as Fetch does, and Describe on the transactional id (T-917). The entry needs the
     /// rights of the history too.
     pub(crate) async fn whole_transaction(
@@ -82,7 +82,7 @@ impl Ops {
     }
 
     /// A timeline learns of a decision before it is stored, so the coordinator must confirm it.
-    async fn outcome_before_markers(&self, timeline: &Timeline) -> Result<Option<Ended>, Refusal> {
+    async fn outcome_before_markers(&self, timeline: &TxnTimeline) -> Result<Option<RecordedOutcome>, Refusal> {
         let Some(decided) = timeline.decided.filter(|_| timeline.finished_us.is_none()) else { return Ok(None) };
         let described = self.broker.describe_txns(vec![timeline.id.clone()]).await?;
         let is_stored = described.iter().flatten().any(|txn| {
@@ -104,7 +104,7 @@ impl Ops {
     }
 
     /// Returns the header of the batch that holds the offset.
-    pub(super) async fn header_at(&self, part: PartitionId, offset: Offset) -> Result<Option<Header>, ApiError> {
+    pub(super) async fn header_at(&self, part: PartitionId, offset: Offset) -> Result<Option<BatchHeader>, ApiError> {
         let log = self.broker.reader().readable_with_acknowledged(part).await?;
         if !(log.published.log_start..log.published.high_watermark).contains(&offset) {
             return Ok(None);
@@ -117,7 +117,7 @@ impl Ops {
     pub(super) async fn is_hidden(&self, place: &RecordLocation) -> Result<bool, ApiError> {
         let Some(part) = self.broker.catalog().part_id(&place.topic, place.partition) else { return Ok(false) };
         let offset = place.offset;
-        let Some(header) = self.header_at(part, offset).await?.filter(Header::is_transactional) else {
+        let Some(header) = self.header_at(part, offset).await?.filter(BatchHeader::is_transactional) else {
             return Ok(false);
         };
         let log = self.broker.reader().readable(part).await?;
@@ -140,13 +140,13 @@ impl Ops {
         }
     }
 
-    fn timeline_of(&self, part: PartitionId, offset: Offset, producer_id: i64) -> Result<Timeline, ApiError> {
+    fn timeline_of(&self, part: PartitionId, offset: Offset, producer_id: i64) -> Result<TxnTimeline, ApiError> {
         let off = || {
             ApiError::conflict(
                 "The history does not hold this record's transaction, and open ones are kept only while the console is on.",
             )
         };
-        let wrote = |timeline: &Timeline| {
+        let wrote = |timeline: &TxnTimeline| {
             timeline.producer.id == producer_id
                 && timeline.parts.iter().any(|it| it.part == part && it.offsets.contains(&offset))
         };
@@ -173,7 +173,7 @@ impl Ops {
         let search = move || broker.reader().marker_time(&log, producer, offset, Instant::now() + MARKER_SEARCH_TIME);
         let Some(marker_ms) = blocking(search).await.map_err(ApiError::internal)?? else { return Ok(None) };
         let start = |direction| (HistoryQuery::for_output(record.clone(), producer, marker_ms, direction), pages);
-        let mut searches = VecDeque::from([Direction::Backward, Direction::Forward].map(start));
+        let mut searches = VecDeque::from([WalkDirection::Backward, WalkDirection::Forward].map(start));
         let mut searched = 0;
         let mut has_searched_all = true;
         while let Some((query, pages)) = searches.pop_front() {
@@ -207,7 +207,7 @@ impl Ops {
         let mut problems = Vec::new();
         for (topic, spans) in entry.wrote.iter().filter(|(topic, _)| is_kept(topic)) {
             for span in spans {
-                let (Span { partition, first: Some(first), end: Some(end) }, Some(part)) =
+                let (OffsetSpan { partition, first: Some(first), end: Some(end) }, Some(part)) =
                     (*span, self.broker.catalog().part_id(topic, span.partition))
                 else {
                     is_complete = false;
@@ -271,7 +271,7 @@ impl Ops {
     }
 
     /// This function blocks.
-    fn describe_whole(&self, timeline: &Timeline, caller: &Caller) -> WholeTransaction {
+    fn describe_whole(&self, timeline: &TxnTimeline, caller: &Caller) -> WholeTransaction {
         let catalog = self.broker.catalog();
         let mut heads_left = MAX_HEADS;
         let place = |part| named(&catalog, part).filter(|_| is_visible(&caller.permissions, &catalog, part));
@@ -303,7 +303,7 @@ impl Ops {
         let staged: usize = timeline.groups.iter().map(|entry| entry.offsets.len()).sum();
         // A timeline learns of a decision before it is stored, but of the last marker only afterwards.
         let state = match timeline.decided.filter(|_| timeline.finished_us.is_some()).map(|end| end.outcome) {
-            Some(outcome) => Ended::from(outcome).name(),
+            Some(outcome) => RecordedOutcome::from(outcome).name(),
             None => "open",
         };
         WholeTransaction {

@@ -12,16 +12,16 @@ use oncelog_engine::access::{
     ScramMechanism,
 };
 use oncelog_engine::{Refusal, SortedMap};
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::ChangeAuthor;
 
 use super::{ApiError, ApiResult, Console};
 use crate::caller::resource_words;
 use crate::parameters::Listing;
-use crate::routes::{Audit, CONSOLE, Route, change, read};
+use crate::routes::{Audit, CONSOLE, HttpRoute, change, read};
 
 const MAX_PASSWORD_BYTES: usize = 1_024;
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE.get("/v1/access", |console, caller, _, given| {
         let listing = given.listing()?;
         let list = async move { console.blocking(move |console| console.get_access(&listing)).await? };
@@ -125,7 +125,7 @@ impl Console {
         }))
     }
 
-    async fn set_password(self: &Arc<Self>, user: &str, password: String, by: &Author) -> ApiResult {
+    async fn set_password(self: &Arc<Self>, user: &str, password: String, by: &ChangeAuthor) -> ApiResult {
         if !(1..=MAX_PASSWORD_BYTES).contains(&password.len()) {
             return Err(ApiError::invalid("A password has between 1 and 1,024 bytes."));
         } else if (user == "*" || user.trim() != user) && self.broker.access().credentials(user).next().is_none() {
@@ -142,7 +142,7 @@ impl Console {
         self.alter_user(self.blocking(|_| changes.collect()).await?, by).await
     }
 
-    async fn remove_user(&self, user: &str, by: &Author) -> ApiResult {
+    async fn remove_user(&self, user: &str, by: &ChangeAuthor) -> ApiResult {
         let removal = |(mechanism, _)| CredentialChange { user: user.to_owned(), mechanism, credential: None };
         let access = self.broker.access();
         let changes: Vec<_> = access.credentials(user).map(removal).collect();
@@ -152,7 +152,7 @@ impl Console {
         self.alter_user(changes, by).await
     }
 
-    async fn alter_user(&self, changes: Vec<CredentialChange>, by: &Author) -> ApiResult {
+    async fn alter_user(&self, changes: Vec<CredentialChange>, by: &ChangeAuthor) -> ApiResult {
         if !self.ops.config.is_secured() {
             return Err(ApiError::conflict("This broker asks for no password, so users cannot be changed here."));
         }
@@ -164,7 +164,7 @@ impl Console {
         self.done()
     }
 
-    async fn add_rule(&self, rule: Rule, by: &Author) -> ApiResult {
+    async fn add_rule(&self, rule: Rule, by: &ChangeAuthor) -> ApiResult {
         let acls = self.acls_of(&rule)?;
         let checked = acls.iter().try_for_each(|acl| DeclaredAcl(acl.clone()).check());
         checked.map_err(|why| ApiError::invalid(format!("The rule is not added: {}.", why.trim_end_matches('.'))))?;
@@ -172,7 +172,7 @@ impl Console {
         self.done()
     }
 
-    async fn remove_rule(&self, rule: Rule, by: &Author) -> ApiResult {
+    async fn remove_rule(&self, rule: Rule, by: &ChangeAuthor) -> ApiResult {
         let filters = self.acls_of(&rule)?.iter().map(AclFilter::exactly).collect();
         if self.broker.delete_acls(by, filters).await?.iter().all(Vec::is_empty) {
             return Err(ApiError::unknown("There is no such rule."));

@@ -14,9 +14,9 @@ use oncelog_wire::Api;
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
 use crate::admin::cluster::cluster_view;
-use crate::routes::{CONSOLE, FILTERED, Route, read};
+use crate::routes::{CONSOLE, FILTERED, HttpRoute, read};
 
-pub(super) const ROUTES: &[Route] =
+pub(super) const ROUTES: &[HttpRoute] =
     &[CONSOLE.get("/v1/broker", |console, caller, _, _| read(FILTERED, console.get_broker(caller)))];
 
 fn back_ends(leadership: &Leadership, metrics: &Metrics) -> Value {

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::log::outline::RecordCount;
 use oncelog_engine::{PartitionId, Refusal, SortedMap};
-use oncelog_runtime::owners::partition::readable::Readable;
+use oncelog_runtime::owners::partition::readable::ReadableLog;
 
 use super::Console;
 
@@ -36,7 +36,7 @@ impl Default for Counts {
 impl Console {
     /// Continues the count until `deadline`, unless more than `max` offsets remain. Returns `None` if the count has not
     /// reached the high watermark. This function blocks.
-    pub(super) fn count(&self, log: &Readable, max: i64, deadline: Instant) -> Result<Option<RecordCount>, Refusal> {
+    pub(super) fn count(&self, log: &ReadableLog, max: i64, deadline: Instant) -> Result<Option<RecordCount>, Refusal> {
         let view = log.published;
         let mut parts = self.counts.parts.lock();
         let (counted_layout, count) = parts.entry(log.part()).or_default();

@@ -14,12 +14,12 @@ use tokio::sync::mpsc::{self, Sender};
 use tokio::time::{Instant, sleep, timeout};
 
 use oncelog_engine::access::Operation;
-use oncelog_engine::batch::contents::Contents;
-use oncelog_engine::batch::{Header, RecordsError};
+use oncelog_engine::batch::contents::BatchContents;
+use oncelog_engine::batch::{BatchHeader, RecordsError};
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap};
-use oncelog_payload::json_line::{State, Transaction};
-use oncelog_payload::{Decoder, Obstacle, Search, Verdict, csv, json_line};
-use oncelog_runtime::owners::partition::readable::Readable;
+use oncelog_payload::json_line::{RecordTxn, RecordTxnState};
+use oncelog_payload::{RecordDecoder, RecordSearch, SearchObstacle, SearchVerdict, csv, json_line};
+use oncelog_runtime::owners::partition::readable::ReadableLog;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
 use oncelog_runtime::reading::transactions::OpenTxns;
 
@@ -28,7 +28,7 @@ use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
 use crate::parameters::{NUMBER, Rows, Start};
 use crate::query::parse;
-use crate::routes::{CONSOLE, Route, bounded};
+use crate::routes::{CONSOLE, HttpRoute, bounded};
 use crate::stream::Piece;
 
 pub(super) const MAX_EXPORTS: usize = 2;
@@ -49,7 +49,7 @@ const KEPT_ENDS: usize = 64;
 /// page why a download has failed, so the page asks.
 pub(super) type Ended = VecDeque<(String, u64, Option<String>)>;
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE.get("/v1/topics/{topic}/export", |console, caller, [topic, ..], given| {
         let asked = Asked {
             format: given.take("format", "jsonl or csv")?.unwrap_or(Format::JsonLines),
@@ -109,9 +109,9 @@ struct Export {
     topic: String,
     rows: Rows,
     asked: Asked,
-    search: Search,
+    search: RecordSearch,
     /// How many records the search could not judge.
-    unsearched: SortedMap<Obstacle, u64>,
+    unsearched: SortedMap<SearchObstacle, u64>,
     text: Vec<u8>,
     pieces: Sender<Piece>,
     /// When the current slice began, and how much of it was spent waiting or has had its pause.
@@ -130,20 +130,20 @@ struct Left {
 
 impl Left {
     /// Returns the transaction of a batch that is not aborted, unless it is committed too.
-    fn undecided(&self, batch: &Header, last_stable: Offset) -> Option<Transaction> {
+    fn undecided(&self, batch: &BatchHeader, last_stable: Offset) -> Option<RecordTxn> {
         if !batch.is_transactional() || batch.base_offset < last_stable {
             return None;
         }
-        let unstable = Transaction {
+        let unstable = RecordTxn {
             producer_id: batch.producer_id,
             first_offset: None,
             marker_offset: None,
-            state: State::Unstable,
+            state: RecordTxnState::Unstable,
         };
         let Some(open) = &self.open else { return Some(unstable) };
         let (first, _) =
             open.iter().find(|(first, producer)| producer.id == batch.producer_id && **first <= batch.base_offset)?;
-        Some(Transaction { first_offset: Some(*first), state: State::Open, ..unstable })
+        Some(RecordTxn { first_offset: Some(*first), state: RecordTxnState::Open, ..unstable })
     }
 }
 
@@ -189,7 +189,7 @@ impl Console {
             console: Arc::clone(self),
             runtime: Handle::current(),
             topic: topic.to_owned(),
-            search: Search::new(&rows.filter),
+            search: RecordSearch::new(&rows.filter),
             unsearched: SortedMap::new(),
             rows,
             asked,
@@ -239,9 +239,9 @@ impl Export {
     }
 
     /// Writes the next batches, and returns how long it has worked. This function blocks.
-    fn slice(&mut self, log: &Readable, left: &mut Left) -> Result<Duration, ApiError> {
+    fn slice(&mut self, log: &ReadableLog, left: &mut Left) -> Result<Duration, ApiError> {
         let console = Arc::clone(&self.console);
-        let mut decoder = Decoder::new(console.registry.as_ref(), REGISTRY_PATIENCE);
+        let mut decoder = RecordDecoder::new(console.registry.as_ref(), REGISTRY_PATIENCE);
         self.began = Instant::now();
         self.waited = Duration::ZERO;
         left.offsets.start = left.offsets.start.max(whole_bounds(&log.published)?.log_start);
@@ -255,11 +255,16 @@ impl Export {
         Ok(self.worked(&decoder))
     }
 
-    fn worked(&self, decoder: &Decoder) -> Duration {
+    fn worked(&self, decoder: &RecordDecoder) -> Duration {
         self.began.elapsed().saturating_sub(self.waited + decoder.waited())
     }
 
-    fn write_batches(&mut self, log: &Readable, left: &mut Left, decoder: &mut Decoder) -> Result<(), ApiError> {
+    fn write_batches(
+        &mut self,
+        log: &ReadableLog,
+        left: &mut Left,
+        decoder: &mut RecordDecoder,
+    ) -> Result<(), ApiError> {
         let broker = Arc::clone(&self.console.broker);
         let max_bytes = self.console.scans.max_decompressed_bytes;
         let heads = broker.reader().batch_heads(log, &left.offsets, HEADS)?;
@@ -276,14 +281,14 @@ impl Export {
                 let unread = |why| unreadable(left.index, header.base_offset, why);
                 header.size().filter(|size| *size <= max_bytes).ok_or_else(|| unread(RecordsError::OverBudget))?;
                 let batch = broker.reader().read_batch(log, &header)?;
-                let aborted = abort.map(|txn| Transaction {
+                let aborted = abort.map(|txn| RecordTxn {
                     producer_id: txn.producer_id,
                     first_offset: Some(txn.first_offset),
                     marker_offset: Some(txn.last_offset),
-                    state: State::Aborted,
+                    state: RecordTxnState::Aborted,
                 });
                 let transaction = aborted.or_else(|| left.undecided(&header, log.published.last_stable));
-                self.write_records(&Contents::of(&batch, max_bytes).map_err(unread)?, transaction, left, decoder)?;
+                self.write_records(&BatchContents::of(&batch, max_bytes).map_err(unread)?, transaction, left, decoder)?;
             }
             left.offsets.start = header.next_offset();
             if self.began.elapsed() >= SLICE {
@@ -296,23 +301,23 @@ impl Export {
 
     fn write_records(
         &mut self,
-        batch: &Contents<'_>,
-        transaction: Option<Transaction>,
+        batch: &BatchContents<'_>,
+        transaction: Option<RecordTxn>,
         left: &mut Left,
-        decoder: &mut Decoder,
+        decoder: &mut RecordDecoder,
     ) -> Result<(), ApiError> {
-        let state = transaction.map_or(State::Committed, |transaction| transaction.state);
+        let state = transaction.map_or(RecordTxnState::Committed, |transaction| transaction.state);
         for record in batch.records() {
             let record = record.map_err(|why| unreadable(left.index, left.offsets.start, why))?;
             let Some(shown) = left.offsets.contains(&record.offset).then(|| decoder.show(&self.topic, &record)) else {
                 continue;
             };
             let verdict = self.search.decide(&shown).map_err(ApiError::unavailable)?;
-            if let Verdict::Unsearched(obstacle) = verdict {
+            if let SearchVerdict::Unsearched(obstacle) = verdict {
                 *self.unsearched.entry(obstacle).or_default() += 1;
             }
             match self.asked.format {
-                _ if verdict != Verdict::Match => {}
+                _ if verdict != SearchVerdict::Match => {}
                 Format::Csv => csv::write(left.index, &shown, state, &mut self.text),
                 Format::JsonLines => {
                     json_line::write(&self.topic, left.index, &shown, transaction.as_ref(), &mut self.text)
@@ -335,7 +340,7 @@ impl Export {
     }
 
     /// Ending the slice instead would mean decompressing the batch again.
-    fn pause_within_batch(&mut self, decoder: &Decoder) -> Result<(), ApiError> {
+    fn pause_within_batch(&mut self, decoder: &RecordDecoder) -> Result<(), ApiError> {
         let worked = self.worked(decoder);
         if worked >= SLICE {
             let closed = async { timeout(worked * PAUSE_FACTOR, self.pieces.closed()).await.is_ok() };

@@ -8,7 +8,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use oncelog_client::ClientError;
-use oncelog_client::redrive::{self, Redrive, RedriveError};
+use oncelog_client::redrive::{self, RedriveError, RedriveRequest};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::ResourceKind;
 use oncelog_engine::coordinator::offsets::{OffsetLookup, OffsetReset};
@@ -16,18 +16,18 @@ use oncelog_engine::group::reset::{PlannedMove, ResetTo, only_markers};
 use oncelog_engine::group::{GroupType, LeavingMember};
 use oncelog_engine::txn::ConsumerOffset;
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap};
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::ChangeAuthor;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
 
 use super::topic_changes::{Settings, config_change, written};
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
-use crate::routes::{Audit, CONSOLE, Route, change};
+use crate::routes::{Audit, CONSOLE, HttpRoute, change};
 
 /// A redrive commits what it has sent by then, so that the browser gets its answer.
 const REDRIVE_TIME: Duration = Duration::from_secs(8);
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE.on("POST", "/v1/groups/{id}/reset", |console, caller, [id, ..], sent| {
         let reset: Reset = sent.json()?;
         let targets: Vec<String> = reset.items.iter().map(ResetItem::target).collect();
@@ -130,7 +130,7 @@ impl ResetItem {
 }
 
 impl Console {
-    async fn delete_group(&self, by: &Author, id: &str) -> ApiResult {
+    async fn delete_group(&self, by: &ChangeAuthor, id: &str) -> ApiResult {
         self.broker.delete_groups(by, vec![id.into()]).await?.pop().transpose()?;
         self.done()
     }
@@ -150,10 +150,10 @@ impl Console {
     async fn redrive(&self, group: &str, asked: SendBack, caller: &Caller) -> ApiResult {
         let SendBack { dry_run, skip_lost, max_records } = asked;
         let _alone = self.redriving.try_lock().map_err(|_| ApiError::conflict("A redrive is running. Try again."))?;
-        let plan = Redrive {
+        let plan = RedriveRequest {
             group,
             topic: None,
-            mode: if dry_run { redrive::Mode::Count } else { redrive::Mode::Send },
+            mode: if dry_run { redrive::RedriveMode::Count } else { redrive::RedriveMode::Send },
             skips_lost: skip_lost,
             max_records: max_records.unwrap_or(u64::MAX),
             until: Instant::now() + REDRIVE_TIME,
@@ -181,7 +181,7 @@ impl Console {
         Err(ApiError::conflict(only_markers(&back.into_iter().map(|(name, ..)| name).collect::<Vec<_>>())))
     }
 
-    async fn reset(&self, by: &Author, id: &str, Reset { dry_run, items }: Reset) -> ApiResult {
+    async fn reset(&self, by: &ChangeAuthor, id: &str, Reset { dry_run, items }: Reset) -> ApiResult {
         let group = self.group(id).await?;
         if group.reads.has_members {
             return Err(Refusal::NonEmptyGroup.into());

@@ -6,10 +6,10 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use oncelog_admin_api::{Holder, Page};
+use oncelog_admin_api::{BlockingTxn, ListPage};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::{Catalog, ConfigSource, ConfigValue};
-use oncelog_engine::coordinator::diagnosis::{Cause, Diagnosis, Lag, Lags, PendingTxn};
+use oncelog_engine::coordinator::diagnosis::{Diagnosis, DiagnosisCause, PartitionLag, PartitionLags, PendingTxn};
 use oncelog_engine::coordinator::groups::AssignmentMode;
 use oncelog_engine::coordinator::offsets::GroupProgress;
 use oncelog_engine::group::GroupType;
@@ -23,12 +23,12 @@ use super::streams_groups::{self, StreamsJson};
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
 use crate::parameters::Listing;
-use crate::routes::{CONSOLE, FILTERED, Route, read};
+use crate::routes::{CONSOLE, FILTERED, HttpRoute, read};
 
 /// Groups that the coordinator describes in one turn.
 const GROUPS_AT_ONCE: usize = 64;
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE
         .get("/v1/groups", |console, caller, _, given| read(FILTERED, console.list_groups(given.listing()?, caller))),
     CONSOLE.get("/v1/groups/{id}", |console, caller, [id, ..], _| {
@@ -52,7 +52,7 @@ struct GroupJson<Members> {
     members: Members,
     topics: SortedSet<String>,
     #[serde(flatten)]
-    lag: Lag,
+    lag: PartitionLag,
 }
 
 #[derive(Serialize)]
@@ -61,7 +61,7 @@ struct GroupDetail<'a> {
     group: GroupJson<Vec<Value>>,
     offsets: Vec<OffsetJson<'a>>,
     held_by: Vec<PendingTxn>,
-    causes: Vec<Cause>,
+    causes: Vec<DiagnosisCause>,
     overtaken: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     share: Option<QueueJson>,
@@ -81,10 +81,10 @@ struct OffsetJson<'a> {
     last_stable_offset: Option<Offset>,
     high_watermark: Option<Offset>,
     #[serde(flatten)]
-    lag: Lag,
+    lag: PartitionLag,
     owner: Option<&'a str>,
     pending_txn: Option<&'a str>,
-    holder: Option<&'a Holder>,
+    holder: Option<&'a BlockingTxn>,
     #[serde(flatten)]
     queue: Option<Queue>,
 }
@@ -121,7 +121,7 @@ impl Console {
             });
             items.extend(summaries.await?);
         }
-        self.reply(Page { total, items })
+        self.reply(ListPage { total, items })
     }
 
     pub(super) async fn group(&self, id: &str) -> Result<GroupProgress, ApiError> {
@@ -207,7 +207,7 @@ impl Console {
         ends: &SortedMap<PartitionId, LogEnds>,
         deadline: Instant,
         caller: &Caller,
-    ) -> Lags {
+    ) -> PartitionLags {
         self.broker.group_lags(group, ends, deadline, &caller.permissions, &|part| self.ops.monitor.open_soon([part]))
     }
 }
@@ -261,12 +261,12 @@ fn members_of<'a>(
 
 fn summary<Members>(
     group: &GroupProgress,
-    lags: &Lags,
+    lags: &PartitionLags,
     catalog: &Catalog,
     members: Members,
     diagnosis: Diagnosis,
 ) -> GroupJson<Members> {
-    let sum = |of: fn(&Lag) -> Option<u64>| lags.values().map(of).sum();
+    let sum = |of: fn(&PartitionLag) -> Option<u64>| lags.values().map(of).sum();
     GroupJson {
         group_id: group.id.to_string(),
         state: group.description.state,
@@ -277,11 +277,11 @@ fn summary<Members>(
         diagnosis,
         members,
         topics: lags.keys().filter_map(|part| Some(catalog.part(*part)?.0.name.to_string())).collect(),
-        lag: Lag {
+        lag: PartitionLag {
             lag_stable: sum(|lag| lag.lag_stable),
             lag_high_watermark: sum(|lag| lag.lag_high_watermark),
             left_records: sum(|lag| lag.left_records),
-            ..Lag::default()
+            ..PartitionLag::default()
         },
     }
 }

@@ -4,9 +4,9 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
 
-use oncelog_engine::batch::{Header, add_sequence};
+use oncelog_engine::batch::{BatchHeader, add_sequence};
 use oncelog_engine::{Offset, Outcome};
-use oncelog_payload::{Framed, Meaning, Search, Shown};
+use oncelog_payload::{RecordSearch, SchemaFramed, ShownRecord, ValueMeaning};
 
 /// The size charged for a header in addition to its name and value, so that many empty headers are truncated too.
 const HEADER_COST_BYTES: usize = 16;
@@ -103,14 +103,20 @@ pub(super) fn outcome_name(outcome: Outcome) -> &'static str {
 }
 
 impl Item {
-    pub(super) fn marker(partition: i32, batch: &Header, outcome: Outcome) -> Self {
+    pub(super) fn marker(partition: i32, batch: &BatchHeader, outcome: Outcome) -> Self {
         let offset = batch.base_offset;
         let timestamp_unix_ms = batch.max_timestamp;
         let kind = Kind::Marker { outcome: outcome_name(outcome) };
         Self { partition, offset, timestamp_unix_ms, txn: None, txn_producer: Some(batch.producer_id), kind }
     }
 
-    pub(super) fn record(partition: i32, batch: &Header, shown: &Shown<'_>, cut: usize, search: &mut Search) -> Self {
+    pub(super) fn record(
+        partition: i32,
+        batch: &BatchHeader,
+        shown: &ShownRecord<'_>,
+        cut: usize,
+        search: &mut RecordSearch,
+    ) -> Self {
         let record = shown.record;
         let mut headers = Vec::new();
         let mut headers_cut = false;
@@ -145,7 +151,7 @@ impl Item {
     }
 
     /// Estimates the memory that the item for this record needs.
-    pub(super) fn bytes_of(shown: &Shown<'_>, cut: usize) -> usize {
+    pub(super) fn bytes_of(shown: &ShownRecord<'_>, cut: usize) -> usize {
         let decoded = [&shown.key, &shown.value].into_iter().flatten().map(|framed| framed.json().map_or(0, str::len));
         let decoded: usize = decoded.map(|bytes| size_of::<SchemaJson>() + bytes.min(cut)).sum();
         size_of::<Self>() + size_of::<Record>() + shown.record.size.min(3 * cut) + decoded
@@ -153,14 +159,14 @@ impl Item {
 }
 
 impl Excerpt {
-    fn described(bytes: &[u8], framed: Option<&Framed>, max: usize, search: &mut Search) -> Self {
-        let schema = framed.map(|Framed { schema_id: id, meaning }| {
+    fn described(bytes: &[u8], framed: Option<&SchemaFramed>, max: usize, search: &mut RecordSearch) -> Self {
+        let schema = framed.map(|SchemaFramed { schema_id: id, meaning }| {
             let (format, decoded, error) = match meaning {
-                Meaning::Unknown => (None, None, None),
-                Meaning::Decoded { format, json, .. } => {
+                ValueMeaning::Unknown => (None, None, None),
+                ValueMeaning::Decoded { format, json, .. } => {
                     (Some(*format), Some(Self::of(json.as_bytes(), max, search)), None)
                 }
-                Meaning::Undecoded(why) | Meaning::Unanswered(why) => (None, None, Some(why.clone())),
+                ValueMeaning::Undecoded(why) | ValueMeaning::Unanswered(why) => (None, None, Some(why.clone())),
             };
             Box::new(SchemaJson { id: *id, format, decoded, error })
         });
@@ -168,7 +174,7 @@ impl Excerpt {
     }
 
     /// Takes the first `max` bytes, or the bytes around the search match if it comes later.
-    fn of(bytes: &[u8], max: usize, search: &mut Search) -> Self {
+    fn of(bytes: &[u8], max: usize, search: &mut RecordSearch) -> Self {
         let size = bytes.len();
         let cut = bytes.len() > max;
         let found = if cut { search.find(bytes) } else { None };

@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, Sender};
 use tokio::time::Instant;
 
-use oncelog_client::Cluster;
+use oncelog_client::ClusterClient;
 use oncelog_engine::RecordLocation;
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::history::READER_CLIENT_ID;
@@ -22,13 +22,13 @@ use oncelog_lineage::{Asker, Failure, Question, Reader};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
 use crate::parameters::NUMBER;
-use crate::routes::{CONSOLE, Route, bounded};
+use crate::routes::{CONSOLE, HttpRoute, bounded};
 use crate::stream::{Piece, event};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE.get("/v1/groups/{group}/audit", |console, caller, [group, ..], given| {
         let job = Job::Audit(Question {
             group: group.clone(),
@@ -133,7 +133,7 @@ impl Console {
         let asker = Asker { sees: &|kind, name| caller.may(Operation::Describe, kind, name), progress: &progress };
         let (stream, serving) = self.connect_as(caller)?;
         let asking = async {
-            let cluster = Cluster::over(stream, READER_CLIENT_ID, REQUEST_TIMEOUT).await?;
+            let cluster = ClusterClient::over(stream, READER_CLIENT_ID, REQUEST_TIMEOUT).await?;
             job.answer(&mut Reader::new(cluster, self.scans.max_decompressed_bytes), &asker).await
         };
         let answer = tokio::join!(asking, serving).0.map_err(|failure| ApiError::conflict(failure.to_string()))?;

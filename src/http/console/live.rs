@@ -12,14 +12,14 @@ use tokio::time::{Instant, sleep, timeout};
 use oncelog_engine::Refusal;
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::Topic;
-use oncelog_runtime::owners::partition::readable::Readable;
+use oncelog_runtime::owners::partition::readable::ReadableLog;
 
 use super::records::Bounds;
 use super::scan::{Cursor, Direction};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
 use crate::parameters::{MAX_ROWS, Positions, Rows};
-use crate::routes::{CONSOLE, Route, bounded};
+use crate::routes::{CONSOLE, HttpRoute, bounded};
 use crate::stream::{Piece, event};
 
 pub(super) const MAX_STREAMS: usize = 16;
@@ -30,15 +30,16 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// A quiet stream looks for new partitions this often, and repeats `ends` so that proxies keep it open.
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 
-pub(super) const ROUTES: &[Route] = &[CONSOLE.get("/v1/topics/{topic}/live", |console, caller, [topic, ..], given| {
-    let resume = given.resume()?;
-    let partition = given.partition()?;
-    let cut = given.cut()?;
-    bounded(
-        caller.needs_on_topic(Operation::Read, topic),
-        Arc::clone(console).follow(topic, partition, cut, resume, caller),
-    )
-})];
+pub(super) const ROUTES: &[HttpRoute] =
+    &[CONSOLE.get("/v1/topics/{topic}/live", |console, caller, [topic, ..], given| {
+        let resume = given.resume()?;
+        let partition = given.partition()?;
+        let cut = given.cut()?;
+        bounded(
+            caller.needs_on_topic(Operation::Read, topic),
+            Arc::clone(console).follow(topic, partition, cut, resume, caller),
+        )
+    })];
 
 struct LiveStream {
     console: Arc<Console>,
@@ -66,7 +67,7 @@ impl Console {
         let permit = Arc::clone(&self.streams).try_acquire_owned();
         let permit = permit.map_err(|_| ApiError::unavailable("16 pages follow topics already. Close one of them."))?;
         let (logs, _) = self.open_logs(&parts).await?;
-        let start = |(index, log): &(i32, Readable)| {
+        let start = |(index, log): &(i32, ReadableLog)| {
             let end = log.published.high_watermark;
             // A partition is new, and is read from 0, if the client has no position in it or one beyond its end.
             let resumed = |known: &Positions| {
@@ -132,7 +133,7 @@ impl LiveStream {
     }
 
     /// Sends the newest `limit` of the new rows, and returns how many were sent.
-    async fn catch_up(&mut self, logs: Vec<(i32, Readable)>, limit: usize) -> Result<usize, ApiError> {
+    async fn catch_up(&mut self, logs: Vec<(i32, ReadableLog)>, limit: usize) -> Result<usize, ApiError> {
         let mut reached = self.positions.clone();
         let mut cursors = Vec::new();
         let mut deleted = 0;

@@ -38,25 +38,25 @@ use serde::Serialize;
 use serde_json::json;
 use tokio::sync::{Mutex, Semaphore};
 
-use oncelog_broker::net::Network;
+use oncelog_broker::net::NetworkState;
 use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::{PartitionId, Refusal};
-use oncelog_payload::Registry;
+use oncelog_payload::RegistryClient;
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::events::timelines::Timelines;
-use oncelog_runtime::owners::partition::published::Published;
+use oncelog_runtime::events::timelines::TxnTimelines;
+use oncelog_runtime::owners::partition::published::PartitionView;
 
-use super::admin::Ops;
-use super::routes::Route;
+use super::admin::BrokerOps;
+use super::routes::HttpRoute;
 use super::{ApiError, ApiReply, ApiResult};
 pub use port::serve;
 pub(crate) use sign_in::NEEDS_SESSION;
 
 const TIMELINES_BYTES: usize = 5 << 20;
 
-pub(crate) const ROUTES: &[&[Route]] = &[
+pub(crate) const ROUTES: &[&[HttpRoute]] = &[
     sign_in::ROUTES,
     access::ROUTES,
     broker::ROUTES,
@@ -79,14 +79,14 @@ pub(crate) const ROUTES: &[&[Route]] = &[
 /// `topic_changes`, `groups` (with `share_groups`), `group_changes`, `transactions`, `access`, `quotas`, `send`, `export`,
 /// `lineage`, `records` or `live`. The last two read rows with `scan`, and then find each row's transaction with `outcomes`.
 pub struct Console {
-    pub(crate) ops: Arc<Ops>,
+    pub(crate) ops: Arc<BrokerOps>,
     broker: Arc<Broker>,
-    network: Arc<Network>,
+    network: Arc<NetworkState>,
     scans: records::Scans,
     streams: Arc<Semaphore>,
     exports: Arc<Semaphore>,
     ended_exports: Mutex<export::Ended>,
-    registry: Option<Arc<Registry>>,
+    registry: Option<Arc<RegistryClient>>,
     counts: counts::Counts,
     sizes: Mutex<Option<topics::Sizes>>,
     /// Locked from choosing a transactional id until its transaction is open, so that no two requests choose the same
@@ -100,13 +100,13 @@ pub struct Console {
 }
 
 /// Returns empty timelines whose limit fits the broker's memory.
-pub fn timelines(config: &Config, clock: &Clock) -> Arc<Timelines> {
-    Arc::new(Timelines::new(clock.clone(), TIMELINES_BYTES.min(memory_bytes(config) / 128)))
+pub fn timelines(config: &Config, clock: &Clock) -> Arc<TxnTimelines> {
+    Arc::new(TxnTimelines::new(clock.clone(), TIMELINES_BYTES.min(memory_bytes(config) / 128)))
 }
 
-fn registry(settings: &oncelog_config::Console, memory_bytes: usize) -> Result<Option<Arc<Registry>>, String> {
+fn registry(settings: &oncelog_config::Console, memory_bytes: usize) -> Result<Option<Arc<RegistryClient>>, String> {
     let cache_bytes = (memory_bytes / 512).clamp(256 << 10, 4 << 20);
-    settings.registry.as_ref().map(|registry| Registry::new(registry, cache_bytes).map(Arc::new)).transpose()
+    settings.registry.as_ref().map(|registry| RegistryClient::new(registry, cache_bytes).map(Arc::new)).transpose()
 }
 
 /// Fails if the schema registry's settings are unusable. It sends no request.
@@ -119,7 +119,7 @@ fn memory_bytes(config: &Config) -> usize {
 }
 
 impl Console {
-    pub fn new(ops: Arc<Ops>, network: Arc<Network>) -> Self {
+    pub fn new(ops: Arc<BrokerOps>, network: Arc<NetworkState>) -> Self {
         Self {
             broker: Arc::clone(&ops.broker),
             scans: records::Scans::within(memory_bytes(&ops.config)),
@@ -165,7 +165,7 @@ impl Console {
         self.broker.clock().now().wall_ms
     }
 
-    fn is_held_long(&self, view: &Published) -> bool {
+    fn is_held_long(&self, view: &PartitionView) -> bool {
         view.is_held_long(self.now_ms())
     }
 

@@ -6,9 +6,9 @@ use tokio::time::Instant;
 use oncelog_engine::log::outline::TxnExtent;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet};
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::events::timelines::{InPartition, Timeline};
+use oncelog_runtime::events::timelines::{InPartition, TxnTimeline};
 use oncelog_runtime::owners::partition::published::Availability;
-use oncelog_runtime::owners::partition::readable::Readable;
+use oncelog_runtime::owners::partition::readable::ReadableLog;
 use oncelog_runtime::reading::transactions::{FoundTxn, MAX_HEADS, OpenTxns, TxnSearch};
 
 use super::Console;
@@ -51,7 +51,7 @@ enum State {
 
 /// Must be called after the view is taken and before the index of aborted transactions is read. A transaction that is
 /// no longer open is then either in that index or committed.
-pub(super) async fn open_in(broker: &Broker, log: &Readable) -> Result<OpenTxns, Refusal> {
+pub(super) async fn open_in(broker: &Broker, log: &ReadableLog) -> Result<OpenTxns, Refusal> {
     let view = log.published;
     if view.last_stable >= view.high_watermark {
         return Ok(Some(SortedMap::new()));
@@ -114,7 +114,7 @@ impl Txn {
 
     /// Prefers the timeline, whose times are more reliable than producer timestamps and whose count is not limited by a
     /// scan.
-    fn apply_timeline(&mut self, timeline: &Timeline, here: &InPartition) {
+    fn apply_timeline(&mut self, timeline: &TxnTimeline, here: &InPartition) {
         self.transactional_id = Some(timeline.id.to_string());
         self.began_unix_ms = timeline.began_wall_ms;
         if let Some(decided) = timeline.decided.filter(|_| self.state != State::Open) {
@@ -144,7 +144,7 @@ impl Console {
         owners.retain(|owner| caller.sees_transaction(owner.id.as_str()));
         let starts: SortedMap<_, _> =
             txns.iter().enumerate().map(|(at, txn)| ((txn.producer_id, txn.part, txn.first_offset), at)).collect();
-        let position = |timeline: &Timeline, here: &InPartition| {
+        let position = |timeline: &TxnTimeline, here: &InPartition| {
             let key = |offset| (timeline.producer.id, here.part, offset);
             starts.range(key(here.offsets.start)..key(here.offsets.end)).next().map(|(_, at)| *at)
         };

@@ -13,7 +13,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 
-use oncelog_auth::tls::Acceptor;
+use oncelog_auth::tls::TlsServer;
 use oncelog_broker::net::tunnel::HttpPort;
 
 use super::sign_in::SignIn;
@@ -49,7 +49,7 @@ pub(crate) struct Port {
 }
 
 /// Serves until `stop` becomes true.
-pub async fn serve(listener: TcpListener, console: Console, tls: Option<Arc<Acceptor>>, stop: watch::Receiver<bool>) {
+pub async fn serve(listener: TcpListener, console: Console, tls: Option<Arc<TlsServer>>, stop: watch::Receiver<bool>) {
     let listening = Listening { listener, name: "console", tls, is_secured: console.ops.config.is_secured() };
     let port = Port::new(console);
     let route = move |request, remote: Remote| Arc::clone(&port).handle(request, remote.address);

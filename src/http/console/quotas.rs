@@ -1,20 +1,20 @@
 //! Lists and changes the quotas of users and client ids.
 
-use oncelog_admin_api::{DEFAULT_LIMIT, MAX_LIMIT, Page};
+use oncelog_admin_api::{DEFAULT_LIMIT, ListPage, MAX_LIMIT};
 use oncelog_config::units::size_bytes;
 use serde::Deserialize;
 use serde_json::json;
 
 use oncelog_engine::SortedMap;
 use oncelog_engine::access::Operation;
-use oncelog_engine::quota::{Entity, QuotaChange, Rates};
-use oncelog_runtime::audit::Author;
+use oncelog_engine::quota::{QuotaChange, QuotaEntity, QuotaRates};
+use oncelog_runtime::audit::ChangeAuthor;
 
 use super::topic_changes::{Settings, written};
 use super::{ApiError, ApiResult, Console};
-use crate::routes::{Audit, CONSOLE, Route, change, read};
+use crate::routes::{Audit, CONSOLE, HttpRoute, change, read};
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE.get("/v1/quotas", |console, caller, _, given| {
         let limit = given.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)?;
         let list = async move { console.blocking(move |console| console.list_quotas(limit)).await? };
@@ -41,19 +41,19 @@ struct Quota {
 impl Console {
     fn list_quotas(&self, limit: usize) -> ApiResult {
         let access = self.broker.access();
-        let item = |(entity, rates): (&Entity, &Rates)| {
+        let item = |(entity, rates): (&QuotaEntity, &QuotaRates)| {
             let entity: SortedMap<_, _> = entity.parts().collect();
             let rates: SortedMap<_, _> = rates.values().collect();
             json!({ "entity": entity, "rates": rates })
         };
-        self.reply(Page {
+        self.reply(ListPage {
             total: access.quotas.iter().count(),
             items: access.quotas.iter().take(limit).map(item).collect(),
         })
     }
 
     #[expect(clippy::cast_precision_loss, reason = "Kafka's protocol has rates as doubles too")]
-    async fn change_quota(&self, Quota { entity, rates }: Quota, by: &Author) -> ApiResult {
+    async fn change_quota(&self, Quota { entity, rates }: Quota, by: &ChangeAuthor) -> ApiResult {
         let mut operations = Vec::new();
         for (key, text) in rates {
             let wrong = || ApiError::invalid(format!("{key} is {text:?}: write bytes per second, such as 10MiB."));

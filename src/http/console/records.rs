@@ -12,12 +12,12 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::batch::RecordsError;
-use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, PartitionId, Refusal};
-use oncelog_payload::Decoder;
-use oncelog_runtime::owners::partition::published::{Availability, Published};
-use oncelog_runtime::owners::partition::readable::Readable;
+use oncelog_payload::RecordDecoder;
+use oncelog_runtime::owners::partition::published::{Availability, PartitionView};
+use oncelog_runtime::owners::partition::readable::ReadableLog;
 
 use super::items::Item;
 use super::outcomes::{self, Txn};
@@ -26,7 +26,7 @@ use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
 use crate::parameters::{MAX_PARTITIONS, NUMBER, Positions, Rows, Start, Window};
 use crate::query::parse;
-use crate::routes::{CONSOLE, Memory, Names, NoRoute, Route, bounded};
+use crate::routes::{CONSOLE, HttpRoute, Memory, Names, NoRoute, bounded};
 
 /// How long a scan may take, and how long a request waits for a permit.
 const SCAN_TIME: Duration = Duration::from_secs(2);
@@ -41,7 +41,7 @@ const PAGE_TRIES: u32 = 3;
 /// The size at which the key, the value and the headers of a single record are truncated in JSON.
 const RECORD_CUT_BYTES: usize = 1 << 20;
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE.get("/v1/topics/{topic}/records", |console, caller, [topic, ..], given| {
         let from = given.start_in_window()?;
         let partition = given.partition()?;
@@ -151,7 +151,7 @@ pub(super) struct Bounds {
 }
 
 impl Bounds {
-    pub(super) fn of(partition: i32, view: &Published, unused: &UnusedOffsets) -> Self {
+    pub(super) fn of(partition: i32, view: &PartitionView, unused: &UnusedOffsets) -> Self {
         let all = view.log_start..view.high_watermark;
         Self {
             partition,
@@ -217,7 +217,7 @@ impl Console {
 
     async fn page_from(
         self: &Arc<Self>,
-        logs: &[(i32, Readable)],
+        logs: &[(i32, ReadableLog)],
         from: &Start,
         rows: Rows,
         caller: &Caller,
@@ -235,7 +235,7 @@ impl Console {
         from: &Start,
         rows: &Rows,
         index: i32,
-        log: &Readable,
+        log: &ReadableLog,
     ) -> Result<Range<Offset>, Refusal> {
         let view = log.published;
         let end = if rows.only_committed { view.last_stable } else { view.high_watermark };
@@ -250,7 +250,7 @@ impl Console {
         for (index, part) in parts {
             match ends.get(part) {
                 Some(ends) => {
-                    let view = Published::open(ends.log_start, ends.high_watermark, ends.last_stable, None);
+                    let view = PartitionView::open(ends.log_start, ends.high_watermark, ends.last_stable, None);
                     page.partitions.push(Bounds::of(*index, &view, &ends.unused));
                 }
                 None => page.scan.unreadable.push(*index),
@@ -264,7 +264,7 @@ impl Console {
     pub(super) async fn open_logs(
         &self,
         parts: &[(i32, PartitionId)],
-    ) -> Result<(Vec<(i32, Readable)>, Vec<i32>), Refusal> {
+    ) -> Result<(Vec<(i32, ReadableLog)>, Vec<i32>), Refusal> {
         let mut logs = Vec::new();
         let mut unreadable = Vec::new();
         let mut failure = None;
@@ -283,7 +283,7 @@ impl Console {
         failure.filter(|_| logs.is_empty()).map_or(Ok((logs, unreadable)), Err)
     }
 
-    async fn start_offset(&self, from: &Start, index: i32, log: &Readable) -> Result<Offset, Refusal> {
+    async fn start_offset(&self, from: &Start, index: i32, log: &ReadableLog) -> Result<Offset, Refusal> {
         Ok(match from {
             Start::Newest => log.published.high_watermark,
             Start::Oldest => 0,
@@ -295,8 +295,8 @@ impl Console {
     }
 
     /// The first offset whose time is not before `unix_ms`, or the high watermark.
-    pub(super) async fn offset_at(&self, log: &Readable, unix_ms: i64) -> Result<Offset, Refusal> {
-        let Published { log_start, high_watermark, .. } = log.published;
+    pub(super) async fn offset_at(&self, log: &ReadableLog, unix_ms: i64) -> Result<Offset, Refusal> {
+        let PartitionView { log_start, high_watermark, .. } = log.published;
         Ok(self
             .broker
             .reader()
@@ -316,7 +316,7 @@ impl Console {
         let open = join_all(cursors.iter().map(|cursor| outcomes::open_in(&self.broker, &cursor.log))).await;
         let open = open.into_iter().collect::<Result<Vec<_>, _>>()?;
         let _permit = self.scans.permit().await?;
-        let mut decoder = Decoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
+        let mut decoder = RecordDecoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
         let reading = self.blocking(move |Self { broker, scans, .. }| {
             let began = Instant::now();
             let scan =
@@ -373,7 +373,7 @@ impl Console {
             let batch = broker.reader().read_batch(&log, &header)?;
             let unread =
                 |why| if why == RecordsError::OverBudget { too_large() } else { Refusal::KafkaStorageError.into() };
-            let contents = Contents::of(&batch, scans.max_decompressed_bytes).map_err(unread)?;
+            let contents = BatchContents::of(&batch, scans.max_decompressed_bytes).map_err(unread)?;
             let record = contents.records().find(|record| record.map_or(true, |record| record.offset == offset));
             let record = record.ok_or_else(no_record)?.map_err(unread)?;
             let (name, bytes) = match field {
@@ -386,9 +386,9 @@ impl Console {
         reading.await?
     }
 
-    async fn log_holding(&self, at: &RecordAt) -> Result<Readable, ApiError> {
+    async fn log_holding(&self, at: &RecordAt) -> Result<ReadableLog, ApiError> {
         let log = self.broker.reader().readable_within(self.part(&at.topic, at.partition)?, SCAN_TIME).await?;
-        let Published { log_start, high_watermark, .. } = log.published;
+        let PartitionView { log_start, high_watermark, .. } = log.published;
         if at.offset < log_start {
             Err(ApiError::unknown(format!("The record has been deleted. The partition begins at {log_start} now.")))
         } else if at.offset >= high_watermark {

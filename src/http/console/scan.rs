@@ -11,13 +11,13 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use oncelog_engine::batch::RecordsError;
-use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::log::outline::BatchHead;
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::partition::AbortedTxn;
 use oncelog_engine::{Offset, Refusal};
-use oncelog_payload::{Decoder, Obstacle, Search, Verdict};
+use oncelog_payload::{RecordDecoder, RecordSearch, SearchObstacle, SearchVerdict};
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::owners::partition::readable::Readable;
+use oncelog_runtime::owners::partition::readable::ReadableLog;
 
 use super::items::{Item, is_default};
 use crate::parameters::Rows;
@@ -72,24 +72,24 @@ fn overlap(one: &Range<Offset>, other: &Range<Offset>) -> Range<Offset> {
 /// The position of a scan in one partition.
 pub(super) struct Cursor {
     pub(super) index: i32,
-    pub(super) log: Readable,
+    pub(super) log: ReadableLog,
     /// The offsets that remain to be scanned.
     pub(super) left: Range<Offset>,
     /// The next batches, and the aborted transactions that touch them.
     heads: VecDeque<BatchHead>,
-    aborted: Vec<Aborted>,
+    aborted: Vec<AbortedTxn>,
     /// The decoded offsets of the first of those batches, and the matching rows in them.
     decoded: Range<Offset>,
     rows: VecDeque<Item>,
     /// The records among them that the search could not judge. They count once the scan has passed them.
-    unsearched: VecDeque<(Offset, Obstacle)>,
+    unsearched: VecDeque<(Offset, SearchObstacle)>,
     /// The number of offsets whose headers are read at a time. It grows in the gaps of a compacted log.
     reach: i64,
     has_failed: bool,
 }
 
 impl Cursor {
-    pub(super) fn new(index: i32, log: Readable, left: Range<Offset>) -> Self {
+    pub(super) fn new(index: i32, log: ReadableLog, left: Range<Offset>) -> Self {
         Self {
             index,
             log,
@@ -153,8 +153,8 @@ pub(super) struct Scan<'a> {
     broker: &'a Broker,
     direction: Direction,
     options: &'a Rows,
-    search: Search,
-    decoder: &'a mut Decoder,
+    search: RecordSearch,
+    decoder: &'a mut RecordDecoder,
     /// When the scan must end, not counting the waits for a schema registry.
     deadline: Instant,
     max_decompressed_bytes: usize,
@@ -182,10 +182,10 @@ impl<'a> Scan<'a> {
         direction: Direction,
         options: &'a Rows,
         max_decompressed_bytes: usize,
-        decoder: &'a mut Decoder,
+        decoder: &'a mut RecordDecoder,
         deadline: Instant,
     ) -> Self {
-        let search = Search::new(&options.filter);
+        let search = RecordSearch::new(&options.filter);
         let items = Vec::new();
         let scanned = Scanned::default();
         Self {
@@ -268,8 +268,10 @@ impl<'a> Scan<'a> {
         }
         while let Some((_, obstacle)) = cursor.unsearched.pop_front_if(|(offset, _)| passed.contains(offset)) {
             match obstacle {
-                Obstacle::Undecoded | Obstacle::IdInHeader | Obstacle::Encrypted => self.scanned.undecoded += 1,
-                Obstacle::Unparsed => self.scanned.unparsed += 1,
+                SearchObstacle::Undecoded | SearchObstacle::IdInHeader | SearchObstacle::Encrypted => {
+                    self.scanned.undecoded += 1
+                }
+                SearchObstacle::Unparsed => self.scanned.unparsed += 1,
             }
         }
         let counted = if is_aborted { &mut self.scanned.aborted_records } else { &mut self.scanned.records };
@@ -319,16 +321,17 @@ impl<'a> Scan<'a> {
         let budget = self.max_decompressed_bytes.saturating_sub(self.decompressed_bytes);
         let batch = (size <= budget).then(|| self.broker.reader().read_batch(&cursor.log, &head.header)).transpose()?;
         cursor.decoded = range.clone();
-        let contents = match batch.as_ref().map_or(Err(RecordsError::OverBudget), |batch| Contents::of(batch, budget)) {
-            Ok(contents) => contents,
-            Err(RecordsError::OverBudget) if is_first => {
-                self.scanned.too_large += head.records_in(range);
-                self.decompressed_bytes = self.max_decompressed_bytes;
-                return Ok(());
-            }
-            Err(RecordsError::OverBudget) => return Err(Stop::OutOfBytes),
-            Err(_) => return Err(Stop::Unreadable),
-        };
+        let contents =
+            match batch.as_ref().map_or(Err(RecordsError::OverBudget), |batch| BatchContents::of(batch, budget)) {
+                Ok(contents) => contents,
+                Err(RecordsError::OverBudget) if is_first => {
+                    self.scanned.too_large += head.records_in(range);
+                    self.decompressed_bytes = self.max_decompressed_bytes;
+                    return Ok(());
+                }
+                Err(RecordsError::OverBudget) => return Err(Stop::OutOfBytes),
+                Err(_) => return Err(Stop::Unreadable),
+            };
         self.scanned.bytes += size;
         self.decompressed_bytes += contents.size();
         let records = contents.records().filter(|record| record.map_or(true, |record| range.contains(&record.offset)));
@@ -357,12 +360,12 @@ impl<'a> Scan<'a> {
             }
             let cut = self.options.cut;
             match self.search.judge(&shown) {
-                Verdict::Match => {
+                SearchVerdict::Match => {
                     self.row_bytes += Item::bytes_of(&shown, cut);
                     cursor.rows.push_back(Item::record(cursor.index, &head.header, &shown, cut, &mut self.search));
                 }
-                Verdict::Miss => {}
-                Verdict::Unsearched(obstacle) => cursor.unsearched.push_back((record.offset, obstacle)),
+                SearchVerdict::Miss => {}
+                SearchVerdict::Unsearched(obstacle) => cursor.unsearched.push_back((record.offset, obstacle)),
             }
         }
         Ok(())

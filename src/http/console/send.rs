@@ -14,17 +14,17 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::io::DuplexStream;
 
-use oncelog_client::{ClientError, Cluster, PartitionName, Producer, Record, partition_for};
+use oncelog_client::{ClientError, ClusterClient, KafkaProducer, PartitionName, RecordToWrite, partition_for};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::coordinator::describe::{KafkaTxnState, SeenTxn, TxnDescription};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Outcome, TopicId, TransactionalId};
-use oncelog_payload::Part;
+use oncelog_payload::RecordPart;
 
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
 use crate::rights::{self, CLIENT_ID, id_prefix, ids_of};
-use crate::routes::{Audit, CONSOLE, Pending, Route, change};
+use crate::routes::{Audit, CONSOLE, HttpRoute, Pending, change};
 
 const TIMEOUT_MS: i32 = 60_000;
 /// Each takes less than 2 KiB, beside the name of its sender.
@@ -32,7 +32,7 @@ const KEPT_RESPONSES: usize = 64;
 const PIPE_BYTES: usize = 64 << 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE.on("POST", "/v1/topics/{topic}/records", |console, caller, [topic, ..], sent| {
         let allowed = caller.needs_on_topic(Operation::Write, topic);
         let new: NewRecord = sent.json()?;
@@ -195,9 +195,9 @@ impl Console {
     async fn encode(
         self: &Arc<Self>,
         topic: &str,
-        part: Part,
+        part: RecordPart,
         payload: Option<Payload>,
-        record: &Record,
+        record: &RecordToWrite,
     ) -> Result<Option<Vec<u8>>, ApiError> {
         let Some(Payload { bytes, encoding }) = payload else { return Ok(None) };
         let wrong = |why: String| ApiError::invalid(format!("The {} cannot be encoded: {why}.", part.name()));
@@ -239,15 +239,15 @@ impl Console {
         new: NewRecord,
         caller: &Caller,
     ) -> Result<Value, ApiError> {
-        let mut record = Record::default();
+        let mut record = RecordToWrite::default();
         for NewHeader { name, value } in new.headers {
             if value.as_ref().is_some_and(|value| !matches!(value.encoding, Encoding::AsGiven)) {
                 return Err(ApiError::invalid("Only a key and a value can be encoded with a schema."));
             }
             record.headers.push((name.into(), value.map(|value| value.bytes)));
         }
-        record.key = self.encode(topic, Part::Key, new.key, &record).await?;
-        record.value = self.encode(topic, Part::Value, new.value, &record).await?;
+        record.key = self.encode(topic, RecordPart::Key, new.key, &record).await?;
+        record.value = self.encode(topic, RecordPart::Value, new.value, &record).await?;
         let partitions = self.topic(topic)?.partition_count();
         let any = self.now_ms().to_be_bytes();
         let index =
@@ -259,7 +259,7 @@ impl Console {
         let part = PartitionName::new(topic, index);
         let cluster = client(stream).await?;
         let Some(ending) = new.transaction else {
-            let offset = Producer::plain(cluster).send(&part, vec![record]).await?;
+            let offset = KafkaProducer::plain(cluster).send(&part, vec![record]).await?;
             return Ok(
                 json!({ "topic": topic, "partition": index, "offset": offset, "transactional_id": null, "state": null }),
             );
@@ -267,7 +267,7 @@ impl Console {
         let _sending = self.sending.lock().await;
         let id = self.free_id(caller).await?;
         let timeout_ms = self.transaction_timeout_ms();
-        let mut producer = Producer::transactional(cluster, id.as_str(), timeout_ms).await?;
+        let mut producer = KafkaProducer::transactional(cluster, id.as_str(), timeout_ms).await?;
         let sent = producer.send(&part, vec![record]).await;
         let state = match ending {
             AfterSend::Open if sent.is_ok() => Ok("open"),
@@ -330,8 +330,8 @@ impl Console {
     }
 }
 
-pub(super) async fn client(stream: DuplexStream) -> Result<Cluster, ClientError> {
-    Cluster::over(stream, CLIENT_ID, REQUEST_TIMEOUT).await
+pub(super) async fn client(stream: DuplexStream) -> Result<ClusterClient, ClientError> {
+    ClusterClient::over(stream, CLIENT_ID, REQUEST_TIMEOUT).await
 }
 
 /// An application may use the same id. The console must neither fence it nor commit its transaction.

@@ -7,7 +7,7 @@ use oncelog_engine::SortedMap;
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::group::share::letters::NoTopic;
-use oncelog_engine::group::share::{Fate, WindowView};
+use oncelog_engine::group::share::{GiveUpFate, WindowView};
 use oncelog_runtime::messages::ShareDetails;
 
 use super::Console;
@@ -78,7 +78,7 @@ impl Console {
                 json!({
                     "topic": topic, "partition": partition,
                     "first_offset": run.offsets.start, "last_offset": run.offsets.end - 1,
-                    "attempts": run.deliveries, "cause": run.cause.name(), "dropped": *fate == Fate::Dropped,
+                    "attempts": run.deliveries, "cause": run.cause.name(), "dropped": *fate == GiveUpFate::Dropped,
                 })
             }));
         }

@@ -9,7 +9,7 @@ use hyper::StatusCode;
 use hyper::header::{COOKIE, HeaderMap, SET_COOKIE};
 use serde::Deserialize;
 
-use oncelog_auth::{Passwords, sha256};
+use oncelog_auth::{PasswordChecker, sha256};
 use oncelog_config::Config;
 use oncelog_engine::access::{Permissions, Principal};
 use oncelog_runtime::broker::Broker;
@@ -19,13 +19,13 @@ use crate::attempts::Attempts;
 use crate::caller::{Caller, Identity};
 use crate::origin::{header, is_loopback};
 use crate::response::{FullResponse, json};
-use crate::routes::{CONSOLE, Route, Target};
+use crate::routes::{CONSOLE, HttpRoute, Target};
 use crate::sessions::Sessions;
 
 /// A follower that does not trust loopback adds this header, so that a leader that does cannot admit its local callers.
 pub(crate) const NEEDS_SESSION: &str = "x-oncelog-needs-session";
 
-pub(super) const ROUTES: &[Route] =
+pub(super) const ROUTES: &[HttpRoute] =
     &[CONSOLE.route("POST", "/v1/session", Target::Session), CONSOLE.route("DELETE", "/v1/session", Target::Session)];
 
 type SignInResult = Result<FullResponse, ApiError>;
@@ -82,7 +82,7 @@ impl SignIn {
             .map_err(|_| ApiError::invalid("The body needs the two strings user and password."))?;
         let check = async {
             let access = self.broker.access();
-            Passwords::new().check(&access, address.ip(), &user, &password).await.then_some(access)
+            PasswordChecker::new().check(&access, address.ip(), &user, &password).await.then_some(access)
         };
         let checked = self.attempts.throttle(address, check).await?;
         let checked = checked.ok_or_else(|| ApiError::unauthorized("The user name or the password is wrong."))?;

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::group::streams::{Role, StreamsGroup, StreamsMember, Task};
+use oncelog_engine::group::streams::{StreamsGroup, StreamsMember, StreamsTask, TaskRole};
 use oncelog_engine::{PartitionId, SortedMap};
 
 use crate::Caller;
@@ -49,7 +49,7 @@ pub(super) fn describe<'a>(
     catalog: &Catalog,
     caller: &Caller,
 ) -> StreamsJson<'a> {
-    let row = |task: Task| {
+    let row = |task: StreamsTask| {
         let topics =
             group.layout().inputs_of(task).map(|topic| topic.as_str()).filter(|topic| caller.sees_topic(topic));
         let topics: Vec<&str> = topics.collect();
@@ -65,13 +65,13 @@ pub(super) fn describe<'a>(
         };
         (!row.topics.is_empty()).then_some((task, row))
     };
-    let mut tasks: SortedMap<Task, TaskJson<'a>> = group.layout().tasks().filter_map(row).collect();
+    let mut tasks: SortedMap<StreamsTask, TaskJson<'a>> = group.layout().tasks().filter_map(row).collect();
     for member in group.members() {
         for duty in member.held() {
             let Some(row) = tasks.get_mut(&duty.task) else { continue };
             match duty.role {
-                Role::Active => row.active = Some(holder(member, duty.task)),
-                Role::Standby => row.standbys.push(holder(member, duty.task)),
+                TaskRole::Active => row.active = Some(holder(member, duty.task)),
+                TaskRole::Standby => row.standbys.push(holder(member, duty.task)),
             }
         }
     }
@@ -81,7 +81,7 @@ pub(super) fn describe<'a>(
     StreamsJson { not_ready, tasks: tasks.into_values().collect() }
 }
 
-fn holder(member: &StreamsMember, task: Task) -> HolderJson<'_> {
+fn holder(member: &StreamsMember, task: StreamsTask) -> HolderJson<'_> {
     HolderJson {
         member_id: member.id.as_str(),
         client_id: &member.client_id,

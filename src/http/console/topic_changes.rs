@@ -14,15 +14,15 @@ use oncelog_engine::catalog::{
 };
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::{Refusal, SortedMap};
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::ChangeAuthor;
 use oncelog_runtime::messages::TopicKey;
 
 use super::{ApiError, ApiResult, Console};
-use crate::routes::{Audit, CONSOLE, Route, change};
+use crate::routes::{Audit, CONSOLE, HttpRoute, change};
 
 const PURGED_AT_ONCE: usize = 64;
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE.on("POST", "/v1/topics", |console, caller, _, sent| {
         let new: NewTopic = sent.json()?;
         let allowed = if caller.may_on_cluster(Create) { Ok(()) } else { caller.needs_on_topic(Create, &new.name) };
@@ -119,7 +119,7 @@ impl Console {
         Ok(topic)
     }
 
-    async fn create_topic(&self, by: &Author, new: NewTopic) -> ApiResult {
+    async fn create_topic(&self, by: &ChangeAuthor, new: NewTopic) -> ApiResult {
         let mut configs = Vec::new();
         for (key, written) in
             new.retention.map(|time| ("retention.ms".to_owned(), time)).into_iter().chain(new.settings)
@@ -133,7 +133,7 @@ impl Console {
         self.done()
     }
 
-    async fn delete_topic(&self, by: &Author, name: &str, id: Option<String>) -> ApiResult {
+    async fn delete_topic(&self, by: &ChangeAuthor, name: &str, id: Option<String>) -> ApiResult {
         if !self.ops.config.topics.allow_delete {
             return Err(ApiError::conflict("Topics cannot be deleted: topics.allow_delete is false."));
         }
@@ -141,13 +141,13 @@ impl Console {
         self.done()
     }
 
-    pub(super) async fn configure(&self, by: &Author, change: ChangeConfigs) -> ApiResult {
+    pub(super) async fn configure(&self, by: &ChangeAuthor, change: ChangeConfigs) -> ApiResult {
         self.broker.change_configs(Some(by), vec![change], false).await?.pop().transpose()?;
         self.done()
     }
 
     /// Changes a topic's configs only with `may_delete` if it would lose records that it has now.
-    async fn configure_checked(&self, by: &Author, name: &str, asked: CheckedChange) -> ApiResult {
+    async fn configure_checked(&self, by: &ChangeAuthor, name: &str, asked: CheckedChange) -> ApiResult {
         let topic = self.seen_topic(name, asked.topic_id)?;
         let change = vec![config_change(ResourceKind::TOPIC, name, asked.settings)?];
         let defaults = self.broker.defaults();
@@ -194,14 +194,14 @@ impl Console {
         Ok(false)
     }
 
-    async fn grow(&self, by: &Author, name: &str, count: i32, id: Option<String>) -> ApiResult {
+    async fn grow(&self, by: &ChangeAuthor, name: &str, count: i32, id: Option<String>) -> ApiResult {
         self.seen_topic(name, id)?;
         let spec = GrowTopic::to(name, count);
         self.broker.grow_topics(Some(by), vec![spec], false).await?.into_iter().try_for_each(|(_, grown)| grown)?;
         self.done()
     }
 
-    async fn purge(&self, by: &Author, name: &str, id: Option<String>) -> ApiResult {
+    async fn purge(&self, by: &ChangeAuthor, name: &str, id: Option<String>) -> ApiResult {
         let topic = self.seen_topic(name, id)?;
         let compacted =
             |_| ApiError::conflict("A compacted topic cannot be purged: add delete to its cleanup.policy first.");
@@ -232,7 +232,7 @@ pub(super) fn config_change(kind: i8, name: &str, settings: Settings) -> Result<
         let value = setting_value(&key, &written)?;
         keys.push((key, if value.is_some() { ChangeConfigs::SET } else { ChangeConfigs::DELETE }, value));
     }
-    Ok(ChangeConfigs { kind, name: name.into(), change: catalog::Change::Keys(keys) })
+    Ok(ChangeConfigs { kind, name: name.into(), change: catalog::ConfigChange::Keys(keys) })
 }
 
 /// Returns `None` for the broker's default.

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use oncelog_admin_api::{MAX_LIMIT, Page};
+use oncelog_admin_api::{ListPage, MAX_LIMIT};
 use oncelog_engine::coordinator::OffsetKey;
 use oncelog_runtime::owners::partition::published::{held_ms, holds_back};
 use serde::Serialize;
@@ -18,7 +18,7 @@ use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::outline::RecordCount;
 use oncelog_engine::{PartitionId, SortedMap, SortedSet, TopicName};
 use oncelog_runtime::broker::log_ends::LogEnds;
-use oncelog_runtime::events::compaction::Phase;
+use oncelog_runtime::events::compaction::CompactionPhase;
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_runtime::reading::aborted_reads::AbortedReader;
 
@@ -26,9 +26,9 @@ use super::counts::SLICE;
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
 use crate::parameters::Listing;
-use crate::routes::{CONSOLE, FILTERED, Route, read};
+use crate::routes::{CONSOLE, FILTERED, HttpRoute, read};
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE
         .get("/v1/topics", |console, caller, _, given| read(FILTERED, console.list_topics(given.listing()?, caller))),
     CONSOLE.get("/v1/topics/{topic}", |console, caller, [topic, ..], _| {
@@ -183,7 +183,7 @@ impl Console {
         if let Some(topic) = due.find_map(|item| catalog.topic(&item.name)) {
             self.count_in_background(Arc::clone(topic));
         }
-        self.blocking(move |console| console.reply(Page { total, items })).await?
+        self.blocking(move |console| console.reply(ListPage { total, items })).await?
     }
 
     async fn get_topic(self: &Arc<Self>, name: &str, caller: &Caller) -> ApiResult {
@@ -206,7 +206,7 @@ impl Console {
             let offset = (seen.offset >= 0).then_some(seen.offset);
             json!({ "group_id": group.as_str(), "partition": indexes.get(part), "committed_offset": offset })
         });
-        self.reply(Page { total: offsets.len(), items: items.collect() })
+        self.reply(ListPage { total: offsets.len(), items: items.collect() })
     }
 
     pub(super) async fn sizes(&self) -> Result<Sizes, ApiError> {
@@ -349,16 +349,16 @@ impl Console {
         CompactionJson {
             state: match all.iter().map(|status| status.phase).max() {
                 None => "unchecked",
-                Some(Phase::Waiting) => "waiting",
-                Some(Phase::Due) => "due",
-                Some(Phase::Running) => "running",
-                Some(Phase::Failed) => "failed",
+                Some(CompactionPhase::Waiting) => "waiting",
+                Some(CompactionPhase::Due) => "due",
+                Some(CompactionPhase::Running) => "running",
+                Some(CompactionPhase::Failed) => "failed",
             },
-            partitions_left: all.iter().filter(|status| status.phase != Phase::Waiting).count(),
+            partitions_left: all.iter().filter(|status| status.phase != CompactionPhase::Waiting).count(),
             dirty_bytes: all.iter().map(|status| status.dirty_bytes).sum(),
             read_bytes: all
                 .iter()
-                .filter(|status| status.phase == Phase::Running)
+                .filter(|status| status.phase == CompactionPhase::Running)
                 .map(|status| status.read_bytes)
                 .sum(),
             last_pass_unix_ms: all.iter().filter_map(|status| status.finished_wall_ms).max(),

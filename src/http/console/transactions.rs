@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use oncelog_admin_api::{Action, BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, TopicPartition, Transaction};
+use oncelog_admin_api::{BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, TopicPartition, TxnAction, TxnView};
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::clients::TxnClient;
@@ -13,14 +13,14 @@ use oncelog_engine::partition::{AdminMarker, TxnProtocol};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Offset, Outcome, Producer, Refusal};
 use oncelog_monitoring::{is_visible, named};
-use oncelog_runtime::events::timelines::{PastFencing, Timeline};
+use oncelog_runtime::events::timelines::{PastFencing, TxnTimeline};
 use oncelog_runtime::messages::MarkerStatus;
 
 use super::items::outcome_name;
 use super::{ApiError, ApiResult, Console};
 use crate::parameters::NUMBER;
 use crate::query::parse;
-use crate::routes::{Audit, CONSOLE, FILTERED, Route, change, read};
+use crate::routes::{Audit, CONSOLE, FILTERED, HttpRoute, change, read};
 use crate::{Caller, rights};
 
 /// The maximum number of earlier transactions, and of fencings, on the page of one id.
@@ -28,7 +28,7 @@ const EARLIER: usize = 20;
 /// How many partitions of a transaction its timeline shows.
 const TIMELINE_PARTS: usize = 64;
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE.get("/v1/fencings", |console, caller, _, given| {
         let limit = given.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)?;
         read(FILTERED, async move { console.list_fencings(limit, caller) })
@@ -52,7 +52,7 @@ struct Hanging {
 #[derive(Serialize)]
 struct Detail {
     #[serde(flatten)]
-    transaction: Transaction,
+    transaction: TxnView,
     moments: Vec<TimelineEntry>,
     /// Whether `moments` lacks what the transaction did before startup.
     began_before_startup: bool,
@@ -89,7 +89,7 @@ enum Kind {
 }
 
 impl Console {
-    pub(super) fn timelines(&self, max: usize, wanted: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
+    pub(super) fn timelines(&self, max: usize, wanted: impl Fn(&TxnTimeline) -> bool) -> Vec<TxnTimeline> {
         self.ops.timelines.as_ref().map(|all| all.newest(max, wanted)).unwrap_or_default()
     }
 
@@ -169,20 +169,20 @@ impl Console {
     }
 }
 
-fn actions(txn: &Transaction, caller: &Caller) -> Vec<&'static str> {
+fn actions(txn: &TxnView, caller: &Caller) -> Vec<&'static str> {
     let id = &txn.transactional_id;
-    let may = |action: &Action| rights::to_act(caller, *action, id).and(rights::to_end(caller, txn)).is_ok();
-    let commits = may(&Action::Fence) && rights::is_consoles(txn) && rights::is_id_of(caller, id);
-    [Action::Abort, Action::Fence]
+    let may = |action: &TxnAction| rights::to_act(caller, *action, id).and(rights::to_end(caller, txn)).is_ok();
+    let commits = may(&TxnAction::Fence) && rights::is_consoles(txn) && rights::is_id_of(caller, id);
+    [TxnAction::Abort, TxnAction::Fence]
         .into_iter()
         .filter(may)
-        .map(Action::name)
+        .map(TxnAction::name)
         .chain(commits.then_some("commit"))
         .collect()
 }
 
 /// Removes the partitions and groups that the caller may not describe, also from the totals.
-fn redact(timeline: &mut Timeline, caller: &Caller, catalog: &Catalog) {
+fn redact(timeline: &mut TxnTimeline, caller: &Caller, catalog: &Catalog) {
     if caller.is_unrestricted() {
         return;
     }
@@ -192,7 +192,7 @@ fn redact(timeline: &mut Timeline, caller: &Caller, catalog: &Catalog) {
     timeline.records = timeline.records.map(|_| timeline.parts.iter().map(|entry| entry.records).sum());
 }
 
-fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<TimelineEntry> {
+fn moments(timeline: &TxnTimeline, catalog: &Catalog, caller: &Caller) -> Vec<TimelineEntry> {
     let mut all = vec![(0, Kind::Begun, None)];
     for entry in &timeline.parts {
         all.push((entry.added_us, Kind::Partition, Some(entry.part)));
@@ -240,7 +240,7 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Timel
         .collect()
 }
 
-fn earlier(timeline: &Timeline, catalog: &Catalog) -> Option<Value> {
+fn earlier(timeline: &TxnTimeline, catalog: &Catalog) -> Option<Value> {
     let decided = timeline.decided?;
     let over = timeline.finished_us?;
     let requested = timeline.requested.unwrap_or(decided).at_us;

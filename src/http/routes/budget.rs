@@ -9,7 +9,7 @@ use bytes::Bytes;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
-use oncelog_runtime::reading::log_reads::Reads;
+use oncelog_runtime::reading::log_reads::ReadLimits;
 
 use crate::ApiError;
 
@@ -23,12 +23,12 @@ const COUNTED_FROM_BYTES: usize = 4_096;
 /// Consumers have a budget of their own, and never wait for this one.
 pub(crate) struct Budget {
     turns: Semaphore,
-    unsent: Reads,
+    unsent: ReadLimits,
 }
 
 impl Budget {
     pub(crate) fn of(answer_bytes: usize) -> Self {
-        Self { turns: Semaphore::new((answer_bytes / TURN_BYTES).max(1)), unsent: Reads::of(answer_bytes / 2) }
+        Self { turns: Semaphore::new((answer_bytes / TURN_BYTES).max(1)), unsent: ReadLimits::of(answer_bytes / 2) }
     }
 
     /// Waits until an answer that grows with the state may be built.

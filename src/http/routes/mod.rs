@@ -35,7 +35,7 @@ pub(crate) type Names = [String; 4];
 pub(crate) type Reader<S> = for<'a> fn(&'a S, &'a Caller, &'a Names, &mut Parameters<'_>) -> Result<Read<'a>, ApiError>;
 type Changer<S> = for<'a> fn(&'a S, &'a Caller, &'a Names, Sent<'a>) -> Result<Change<'a>, ApiError>;
 
-pub struct Route {
+pub struct HttpRoute {
     pub ports: &'static [HttpPort],
     pub method: &'static str,
     /// `{name}` matches one segment, and `{name..}` at the end matches one or more.
@@ -60,15 +60,15 @@ pub(crate) enum Target {
 pub(crate) struct OnPorts(&'static [HttpPort]);
 
 impl OnPorts {
-    pub(crate) const fn route(&self, method: &'static str, path: &'static str, target: Target) -> Route {
-        Route { ports: self.0, method, path, target }
+    pub(crate) const fn route(&self, method: &'static str, path: &'static str, target: Target) -> HttpRoute {
+        HttpRoute { ports: self.0, method, path, target }
     }
 
-    pub(crate) const fn get(&self, path: &'static str, reader: Reader<Site>) -> Route {
+    pub(crate) const fn get(&self, path: &'static str, reader: Reader<Site>) -> HttpRoute {
         self.route("GET", path, Target::Read(reader))
     }
 
-    pub(crate) const fn post(&self, path: &'static str, changer: Changer<Site>) -> Route {
+    pub(crate) const fn post(&self, path: &'static str, changer: Changer<Site>) -> HttpRoute {
         self.route("POST", path, Target::Change(changer))
     }
 }
@@ -77,20 +77,25 @@ impl OnPorts {
 pub(crate) struct OnConsole;
 
 impl OnConsole {
-    pub(crate) const fn route(&self, method: &'static str, path: &'static str, target: Target) -> Route {
-        Route { ports: &[HttpPort::Console], method, path, target }
+    pub(crate) const fn route(&self, method: &'static str, path: &'static str, target: Target) -> HttpRoute {
+        HttpRoute { ports: &[HttpPort::Console], method, path, target }
     }
 
-    pub(crate) const fn get(&self, path: &'static str, reader: Reader<Arc<Console>>) -> Route {
+    pub(crate) const fn get(&self, path: &'static str, reader: Reader<Arc<Console>>) -> HttpRoute {
         self.route("GET", path, Target::ConsoleRead(reader))
     }
 
-    pub(crate) const fn on(&self, method: &'static str, path: &'static str, changer: Changer<Arc<Console>>) -> Route {
+    pub(crate) const fn on(
+        &self,
+        method: &'static str,
+        path: &'static str,
+        changer: Changer<Arc<Console>>,
+    ) -> HttpRoute {
         self.route(method, path, Target::ConsoleChange(changer))
     }
 }
 
-pub fn all() -> impl Iterator<Item = &'static Route> {
+pub fn all() -> impl Iterator<Item = &'static HttpRoute> {
     admin::ROUTES.iter().chain(console::ROUTES).copied().flatten()
 }
 

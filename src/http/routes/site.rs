@@ -6,22 +6,22 @@ use hyper::StatusCode;
 use serde::Serialize;
 
 use crate::ApiError;
-use crate::admin::{Ops, State};
+use crate::admin::{AdminState, BrokerOps};
 use crate::console::Console;
 use crate::response::OpsError;
 use crate::{ApiReply, ApiResult};
 
 pub(crate) enum Site {
-    Admin(State),
+    Admin(AdminState),
     Console(Arc<Console>),
 }
 
 impl Site {
     /// Fails while there is no broker.
-    pub(crate) fn ops(&self) -> Result<&Arc<Ops>, ApiError> {
+    pub(crate) fn ops(&self) -> Result<&Arc<BrokerOps>, ApiError> {
         match self {
-            Self::Admin(State::Running(ops)) => Ok(ops),
-            Self::Admin(State::Waiting { why, .. }) => Err(ApiError::unavailable(why.lock().clone())),
+            Self::Admin(AdminState::Running(ops)) => Ok(ops),
+            Self::Admin(AdminState::Waiting { why, .. }) => Err(ApiError::unavailable(why.lock().clone())),
             Self::Console(console) => Ok(&console.ops),
         }
     }

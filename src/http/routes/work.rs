@@ -5,7 +5,7 @@ use std::pin::Pin;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::ChangeAuthor;
 
 use crate::ApiError;
 use crate::ApiResult;
@@ -156,7 +156,7 @@ pub(crate) struct Sent<'a> {
     pub(crate) query: &'a str,
     pub(crate) body: &'a [u8],
     pub(crate) requester: &'a Requester,
-    pub(crate) author: &'a Author,
+    pub(crate) author: &'a ChangeAuthor,
 }
 
 impl<'a> Sent<'a> {

@@ -9,7 +9,7 @@ use crate::marks::{self, Lack, Mark, Matching, Output, Records, Seen};
 use crate::verdicts::{Audit, Bounds, Extent, Report, Scope, Source, Step};
 use oncelog_engine::SortedMap;
 use oncelog_engine::dice::Dice;
-use oncelog_engine::history::Record;
+use oncelog_engine::history::HistoryRecord;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Results {
@@ -260,7 +260,7 @@ impl World {
         let is_declared = declared.is_some();
         let scope = Scope { group: "service".to_owned(), declared, is_whole: true, since: None, reads_from: 0, window };
         let mut audit = Audit::new(scope);
-        let records = || self.history.iter().map(|(json, _)| Record::read(json.to_string().as_bytes()));
+        let records = || self.history.iter().map(|(json, _)| HistoryRecord::read(json.to_string().as_bytes()));
         for (number, record) in (0..).zip(records()) {
             for step in audit.steps(number, record) {
                 audit.apply(self.fill(step, is_declared));
@@ -275,7 +275,7 @@ impl World {
         audit.apply(self.fill(last, is_declared));
         if audit.needs_recall() {
             for record in records() {
-                if let Record::Entry(entry) = record {
+                if let HistoryRecord::Entry(entry) = record {
                     audit.recall(&entry);
                 }
             }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use oncelog_client::history::{HistoryError, HistoryReader};
 use oncelog_engine::RecordLocation;
 use oncelog_engine::access::ResourceType;
-use oncelog_engine::history::{Entry, Record};
+use oncelog_engine::history::{HistoryEntry, HistoryRecord};
 
 use super::narrow::{Basis, narrow};
 use super::{Hop, Item, LEAD_MS, Outcome, Side, Tree, Way, item_at};
@@ -64,7 +64,7 @@ impl Search<'_> {
             && let Some((number, record)) = history.next(&mut self.reader.cluster, numbers.end).await?
         {
             self.asker.tell(number, &numbers);
-            let Record::Entry(entry) = record else { continue };
+            let HistoryRecord::Entry(entry) = record else { continue };
             let is_written = |(_, item): &mut (usize, Item)| {
                 item.writer == Some(entry.producer()) && item.is_in(&entry.wrote, &entry)
             };
@@ -75,7 +75,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    async fn add_hops(&mut self, at: usize, item: &Item, number: i64, entry: &Entry) -> Result<(), Failure> {
+    async fn add_hops(&mut self, at: usize, item: &Item, number: i64, entry: &HistoryEntry) -> Result<(), Failure> {
         if entry.read.is_empty() {
             let hop = Hop::new(None, Outcome::Committed, "it had no input, so the way begins here");
             self.tree.add(at, hop.in_transaction(number, entry, self.asker), Vec::new());

@@ -7,7 +7,9 @@ use oncelog_client::history::{HistoryError, HistoryReader};
 use oncelog_client::{ClientError, PartitionName};
 use oncelog_engine::RecordLocation;
 use oncelog_engine::access::ResourceType;
-use oncelog_engine::history::{Ended, Entry, MoveCause, Moved, Record, Span, Spans};
+use oncelog_engine::history::{
+    HistoryEntry, HistoryRecord, MoveCause, MoveRecord, OffsetSpan, RecordedOutcome, TopicSpans,
+};
 use oncelog_engine::{Offset, SortedMap};
 
 use super::narrow::{Basis, narrow};
@@ -25,7 +27,7 @@ struct Search<'a> {
     reader: &'a mut Reader,
     asker: &'a Asker<'a>,
     tree: Tree,
-    aborts: VecDeque<(i64, Box<Entry>)>,
+    aborts: VecDeque<(i64, Box<HistoryEntry>)>,
 }
 
 pub async fn forward(reader: &mut Reader, place: &RecordLocation, asker: &Asker<'_>) -> Result<Way, Failure> {
@@ -78,23 +80,23 @@ impl Search<'_> {
         while let Some((number, record)) = history.next(&mut self.reader.cluster, numbers.end).await? {
             self.asker.tell(number, &numbers);
             match record {
-                Record::Entry(entry) if entry.cut => {
+                HistoryRecord::Entry(entry) if entry.cut => {
                     self.tree.note(format!("The entry of transaction {number} is cut."))
                 }
-                Record::Entry(entry) if entry.read.is_empty() && entry.outcome == Ended::Aborted => {
+                HistoryRecord::Entry(entry) if entry.read.is_empty() && entry.outcome == RecordedOutcome::Aborted => {
                     self.aborts.drain(..self.aborts.len().saturating_sub(KEPT_ABORTS));
                     self.aborts.push_back((number, entry));
                 }
-                Record::Entry(entry) => self.take_entry(number, &entry).await?,
-                Record::Moved(moved) => self.take_moved(&moved),
-                Record::Gap(gap) => self.tree.note_gap(number, gap),
-                Record::Fenced(_) => {}
+                HistoryRecord::Entry(entry) => self.take_entry(number, &entry).await?,
+                HistoryRecord::Moved(moved) => self.take_moved(&moved),
+                HistoryRecord::Gap(gap) => self.tree.note_gap(number, gap),
+                HistoryRecord::Fenced(_) => {}
             }
         }
         Ok(())
     }
 
-    async fn take_entry(&mut self, number: i64, entry: &Entry) -> Result<(), ClientError> {
+    async fn take_entry(&mut self, number: i64, entry: &HistoryEntry) -> Result<(), ClientError> {
         let sees = self.asker.sees;
         for (group, spans) in entry.read.iter().filter(|(group, _)| sees(ResourceType::Group, group)) {
             let read = self.tree.nodes.iter().enumerate().filter(|(_, node)| node.item.is_in(spans, entry));
@@ -110,12 +112,12 @@ impl Search<'_> {
         &mut self,
         at: usize,
         item: &Item,
-        entry: &Entry,
+        entry: &HistoryEntry,
         group: &str,
-        spans: &Spans,
+        spans: &TopicSpans,
     ) -> Result<(Hop, Vec<Item>), ClientError> {
         let ends = |outcome, why: &str| Ok((Hop::new(Some(group), outcome, why), Vec::new()));
-        if entry.outcome == Ended::Aborted {
+        if entry.outcome == RecordedOutcome::Aborted {
             return ends(Outcome::Aborted, &aborted_by(entry));
         } else if entry.expired.get(group).is_some_and(|expired| item.is_in(expired, entry)) {
             return ends(Outcome::Unverified, "it was deleted before this commit, and may not have been read");
@@ -147,7 +149,13 @@ impl Search<'_> {
     }
 
     /// Adds the id's latest abort without offsets if that had a result of the record, and returns whether it had.
-    async fn add_aborts(&mut self, at: usize, item: &Item, commit: &Entry, group: &str) -> Result<bool, ClientError> {
+    async fn add_aborts(
+        &mut self,
+        at: usize,
+        item: &Item,
+        commit: &HistoryEntry,
+        group: &str,
+    ) -> Result<bool, ClientError> {
         let Some((number, abort)) = self.aborts.iter().rfind(|(_, abort)| abort.id == commit.id) else {
             return Ok(false);
         };
@@ -166,14 +174,14 @@ impl Search<'_> {
         hops.any(|(hop, _)| hop.group.as_deref() == Some(group) && hop.outcome == outcome)
     }
 
-    fn take_moved(&mut self, moved: &Moved) {
+    fn take_moved(&mut self, moved: &MoveRecord) {
         if moved.moved == MoveCause::Start || !(self.asker.sees)(ResourceType::Group, &moved.group) {
             return;
         }
         let mut hops = Vec::new();
         for (at, node) in self.tree.nodes.iter().enumerate() {
             let span = node.item.span_in(&moved.offsets, moved.topic_ids.get(&node.item.source.topic));
-            let Some(Span { first, end: Some(end), .. }) = span else { continue };
+            let Some(OffsetSpan { first, end: Some(end), .. }) = span else { continue };
             let offset = node.item.seen.offset;
             let (outcome, words) = match (first.is_some_and(|first| first > offset), end > offset) {
                 (false, true) if moved.moved == MoveCause::Commit => (Outcome::Unverified, "passed by"),
@@ -223,6 +231,6 @@ impl Search<'_> {
     }
 }
 
-fn aborted_by(entry: &Entry) -> String {
+fn aborted_by(entry: &HistoryEntry) -> String {
     entry.cause.map_or_else(String::new, |cause| format!("the cause was \"{}\"", cause.name()))
 }

@@ -11,15 +11,15 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use oncelog_client::history::Wanted;
+use oncelog_client::history::WantedOffsets;
 use oncelog_client::{ClientError, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::RecordLocation;
 use oncelog_engine::access::ResourceType;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::contents::StoredRecord;
-use oncelog_engine::history::{Entry, Gap, Span, Spans};
+use oncelog_engine::history::{GapReason, HistoryEntry, OffsetSpan, TopicSpans};
 use oncelog_engine::{Offset, Producer};
-use oncelog_payload::{Filter, Search, Shown, Verdict};
+use oncelog_payload::{RecordSearch, SearchFilter, SearchVerdict, ShownRecord};
 
 use crate::marks::{Lack, Mark, Seen};
 use crate::reader::{Reader, unnamed_results};
@@ -113,7 +113,7 @@ impl Hop {
         }
     }
 
-    fn in_transaction(self, number: i64, entry: &Entry, asker: &Asker<'_>) -> Self {
+    fn in_transaction(self, number: i64, entry: &HistoryEntry, asker: &Asker<'_>) -> Self {
         let transactional_id = asker.name(ResourceType::TransactionalId, &entry.id);
         Self { transaction: Some(number), transactional_id, at_unix_ms: Some(entry.ended_unix_ms), ..self }
     }
@@ -132,7 +132,7 @@ struct Item {
 }
 
 impl Item {
-    fn of(source: &Arc<Source>, header: &Header, record: &StoredRecord<'_>) -> Self {
+    fn of(source: &Arc<Source>, header: &BatchHeader, record: &StoredRecord<'_>) -> Self {
         let text = record.key.and_then(|key| str::from_utf8(key).ok());
         Self {
             source: Arc::clone(source),
@@ -144,13 +144,13 @@ impl Item {
     }
 
     /// Returns the span of its partition. `spans` must be those of a record with these topic ids.
-    fn span_in(&self, spans: &Spans, topic_id: Option<&String>) -> Option<Span> {
+    fn span_in(&self, spans: &TopicSpans, topic_id: Option<&String>) -> Option<OffsetSpan> {
         let Source { topic, partition, .. } = &*self.source;
         let spans = spans.get(topic).filter(|_| topic_id == Some(&self.source.topic_id))?;
         spans.iter().find(|span| span.partition == *partition).copied()
     }
 
-    fn is_in(&self, spans: &Spans, entry: &Entry) -> bool {
+    fn is_in(&self, spans: &TopicSpans, entry: &HistoryEntry) -> bool {
         let span = self.span_in(spans, entry.topic_ids.get(&self.source.topic));
         span.is_some_and(|span| span.may_hold(self.source.partition, self.seen.offset))
     }
@@ -164,7 +164,7 @@ struct Side {
 }
 
 impl Side {
-    async fn add(&mut self, reader: &mut Reader, wanted: &Wanted<'_>) -> Result<(), ClientError> {
+    async fn add(&mut self, reader: &mut Reader, wanted: &WantedOffsets<'_>) -> Result<(), ClientError> {
         let (topic, topic_id) = (wanted.topic.to_owned(), wanted.topic_id.to_owned());
         let source = Arc::new(Source { topic, topic_id, partition: wanted.partition });
         let most = reader.max_records / 2;
@@ -178,16 +178,16 @@ impl Side {
         Ok(())
     }
 
-    async fn results(reader: &mut Reader, entry: &Entry) -> Result<Self, ClientError> {
+    async fn results(reader: &mut Reader, entry: &HistoryEntry) -> Result<Self, ClientError> {
         let mut side = Self { items: Vec::new(), lack: unnamed_results(entry) };
-        for wanted in Wanted::written(entry) {
+        for wanted in WantedOffsets::written(entry) {
             side.add(reader, &wanted).await?;
         }
         Ok(side)
     }
 
     /// Of a range without a start, it takes the last offsets.
-    async fn inputs(reader: &mut Reader, entry: &Entry, spans: &Spans) -> Result<Self, ClientError> {
+    async fn inputs(reader: &mut Reader, entry: &HistoryEntry, spans: &TopicSpans) -> Result<Self, ClientError> {
         const LAST_OFFSETS: i64 = 10_000;
         let mut side = Self::default();
         for (topic, spans) in spans {
@@ -195,7 +195,8 @@ impl Side {
             for span in spans {
                 let end = span.end.unwrap_or(0);
                 let offsets = span.first.unwrap_or((end - LAST_OFFSETS).max(0))..end;
-                side.add(reader, &Wanted { topic, topic_id, partition: span.partition, offsets, writer: None }).await?;
+                side.add(reader, &WantedOffsets { topic, topic_id, partition: span.partition, offsets, writer: None })
+                    .await?;
             }
         }
         Ok(side)
@@ -229,7 +230,7 @@ impl Tree {
         }
     }
 
-    fn note_gap(&mut self, number: i64, gap: Gap) {
+    fn note_gap(&mut self, number: i64, gap: GapReason) {
         self.note(format!("Transactions may be missing at number {number}, because {}.", gap.explanation()));
     }
 
@@ -292,7 +293,8 @@ async fn item_at(
     }
     let mut side = Side::default();
     let offsets = *offset..offset + 1;
-    side.add(reader, &Wanted { topic, topic_id: &topic_id, partition: *partition, offsets, writer: None }).await?;
+    side.add(reader, &WantedOffsets { topic, topic_id: &topic_id, partition: *partition, offsets, writer: None })
+        .await?;
     match (side.items.pop(), side.lack) {
         (Some(item), _) => Ok(item),
         (None, Some(Lack::Deleted | Lack::Compacted)) => Ok(Item {
@@ -319,15 +321,15 @@ pub async fn find(
     let ends = reader.cluster.offsets(&parts, Isolation::ReadCommitted, OffsetSpec::End).await?;
     let logs: Vec<_> = starts.iter().filter_map(|(part, start)| Some((part.index, *start..*ends.get(part)?))).collect();
     let all = 0..logs.iter().map(|(_, log)| log.end - log.start).sum();
-    let mut search = Search::new(&Filter { key: Some(key.to_owned()), ..Filter::default() });
+    let mut search = RecordSearch::new(&SearchFilter { key: Some(key.to_owned()), ..SearchFilter::default() });
     let mut latest = Vec::new();
     let mut count = 0;
     let mut done = 0;
     for (partition, offsets) in logs {
-        let wanted = Wanted { topic, topic_id: &topic_id, partition, offsets: offsets.clone(), writer: None };
+        let wanted = WantedOffsets { topic, topic_id: &topic_id, partition, offsets: offsets.clone(), writer: None };
         let missing = reader
             .read(&wanted, std::iter::empty(), &mut |_, record| {
-                if search.judge(&Shown { record, key: None, value: None }) == Verdict::Match {
+                if search.judge(&ShownRecord { record, key: None, value: None }) == SearchVerdict::Match {
                     count += 1;
                     latest.push((record.timestamp, partition, record.offset));
                     latest.sort_unstable();

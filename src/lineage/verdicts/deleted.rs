@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use oncelog_engine::Offset;
-use oncelog_engine::history::{Ended, Entry};
+use oncelog_engine::history::{HistoryEntry, RecordedOutcome};
 
 use super::reasons::Reason;
 use super::{Audit, Lane};
@@ -58,7 +58,7 @@ impl Audit {
     }
 
     /// Takes each entry of the history once more.
-    pub fn recall(&mut self, entry: &Entry) {
+    pub fn recall(&mut self, entry: &HistoryEntry) {
         for (topic, spans) in &entry.wrote {
             let id = Mark::of(entry.topic_ids.get(topic).map_or("", String::as_str));
             for span in spans {
@@ -66,8 +66,8 @@ impl Audit {
                 for gone in self.lanes.get_mut(&(id, span.partition)).into_iter().flat_map(|lane| &mut lane.gone) {
                     let is_in = |offset: Offset| i64::from(gone.offsets.contains(&offset));
                     let shared = (end.min(gone.offsets.end) - first.max(gone.offsets.start)).max(0);
-                    gone.blanks += is_in(end) + shared * i64::from(entry.outcome == Ended::Aborted);
-                    gone.has_records |= entry.outcome == Ended::Committed && shared > 0;
+                    gone.blanks += is_in(end) + shared * i64::from(entry.outcome == RecordedOutcome::Aborted);
+                    gone.has_records |= entry.outcome == RecordedOutcome::Committed && shared > 0;
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use oncelog_engine::history::{Ended, Entry};
+use oncelog_engine::history::{HistoryEntry, RecordedOutcome};
 use oncelog_engine::{SortedMap, SortedSet};
 
 use crate::marks::Mark;
@@ -19,20 +19,20 @@ pub(super) enum Claim {
     Possible,
 }
 
-pub(super) type Claimed = (i64, Box<Entry>, Claim);
+pub(super) type Claimed = (i64, Box<HistoryEntry>, Claim);
 
 #[derive(Default)]
 pub(super) struct Members {
     /// Whether each id has sent the group's offsets.
     ids: SortedMap<Mark, bool>,
     /// The latest aborts without offsets, of ids that have not sent the group's offsets.
-    orphans: VecDeque<(i64, Mark, Box<Entry>)>,
+    orphans: VecDeque<(i64, Mark, Box<HistoryEntry>)>,
     topics: SortedSet<String>,
 }
 
 impl Members {
     /// Returns the transactions that turn out to be the group's with this one, in their order.
-    pub(super) fn claim(&mut self, group: &str, number: i64, entry: Box<Entry>) -> Vec<Claimed> {
+    pub(super) fn claim(&mut self, group: &str, number: i64, entry: Box<HistoryEntry>) -> Vec<Claimed> {
         let id = Mark::of(&entry.id);
         let known = self.ids.get(&id).copied();
         if self.ids.len() >= MAX_IDS {
@@ -53,7 +53,7 @@ impl Members {
             claimed.push((number, entry, Claim::Own));
         } else if known == Some(true) {
             claimed.extend((!has_offsets).then_some((number, entry, Claim::Own)));
-        } else if has_offsets || entry.outcome == Ended::Committed {
+        } else if has_offsets || entry.outcome == RecordedOutcome::Committed {
             if known.is_none() && !entry.cut {
                 self.ids.insert(id, false);
             }
@@ -68,13 +68,13 @@ impl Members {
         claimed
     }
 
-    fn take_orphans(&mut self, of: Mark) -> impl Iterator<Item = (i64, Box<Entry>)> + use<> {
+    fn take_orphans(&mut self, of: Mark) -> impl Iterator<Item = (i64, Box<HistoryEntry>)> + use<> {
         let (own, others): (VecDeque<_>, _) = self.orphans.drain(..).partition(|(_, id, _)| *id == of);
         self.orphans = others;
         own.into_iter().map(|(number, _, entry)| (number, entry))
     }
 
-    fn is_possible(&self, id: Mark, orphan: &Entry) -> bool {
+    fn is_possible(&self, id: Mark, orphan: &HistoryEntry) -> bool {
         !self.ids.contains_key(&id) && orphan.wrote.keys().any(|topic| self.topics.contains(topic))
     }
 }

@@ -22,7 +22,7 @@ use std::collections::VecDeque;
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
-use oncelog_engine::history::{Ended, Entry, Gap};
+use oncelog_engine::history::{GapReason, HistoryEntry, RecordedOutcome};
 use oncelog_engine::{Offset, SortedMap};
 
 use crate::marks::{Lack, Mark, Matching, Output, Results};
@@ -167,7 +167,7 @@ pub struct Audit {
     /// All inputs so far, also before the audited time.
     inputs: u64,
     totals: Totals,
-    gaps: Vec<(i64, Gap)>,
+    gaps: Vec<(i64, GapReason)>,
     /// Whether the group has input that it has not reached.
     has_waiting: bool,
     /// Whether a plain commit is on record. Those that follow it have none, in whichever partition.
@@ -218,7 +218,7 @@ impl Audit {
             }
         }
         match entry {
-            Some(entry) if entry.outcome == Ended::Aborted => self.abort(number, &entry, results),
+            Some(entry) if entry.outcome == RecordedOutcome::Aborted => self.abort(number, &entry, results),
             Some(entry) => self.commit(number, &entry, pieces, inputs, results),
             None => {}
         }
@@ -247,7 +247,14 @@ impl Audit {
         Some(Piece { lane: id, offsets, start, inputs, lack: found.lack, expired, suspect_from, last_abort, counts })
     }
 
-    fn commit(&mut self, number: i64, entry: &Entry, pieces: Vec<Piece>, mut inputs: Vec<Input>, results: Results) {
+    fn commit(
+        &mut self,
+        number: i64,
+        entry: &HistoryEntry,
+        pieces: Vec<Piece>,
+        mut inputs: Vec<Input>,
+        results: Results,
+    ) {
         let Results { outputs, lack } = results;
         let is_whole = |piece: &Piece| piece.lack.is_none() && piece.expired.is_empty();
         let has_all_inputs = pieces.iter().all(is_whole);
@@ -282,7 +289,7 @@ impl Audit {
     }
 
     /// An abort also casts suspicion on what other producers have committed while it was open.
-    fn abort(&mut self, number: i64, entry: &Entry, Results { outputs, lack }: Results) {
+    fn abort(&mut self, number: i64, entry: &HistoryEntry, Results { outputs, lack }: Results) {
         let mut ends = Vec::new();
         for (topic, spans) in entry.read.get(&self.scope.group).cloned().unwrap_or_default() {
             for span in spans {

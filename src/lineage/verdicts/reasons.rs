@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use oncelog_engine::history::{Client, MoveCause, Moved};
+use oncelog_engine::history::{HistoryClient, MoveCause, MoveRecord};
 
 use crate::marks::{Lack, Matching};
 
@@ -49,13 +49,13 @@ impl Verdict {
 /// What has moved a group's offset outside the order of its input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Mover {
-    Outside { cause: MoveCause, by: Option<Client>, at_unix_ms: i64 },
+    Outside { cause: MoveCause, by: Option<HistoryClient>, at_unix_ms: i64 },
     Transaction(i64),
     Unrecorded,
 }
 
 impl Mover {
-    pub(crate) fn of(moved: &Moved) -> Self {
+    pub(crate) fn of(moved: &MoveRecord) -> Self {
         Self::Outside { cause: moved.moved, by: moved.by.clone(), at_unix_ms: moved.at_unix_ms }
     }
 

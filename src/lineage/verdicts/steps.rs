@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use oncelog_engine::history::{Ended, Entry, Move, MoveCause, Moved, Record};
+use oncelog_engine::history::{HistoryEntry, HistoryRecord, MoveCause, MoveRecord, OffsetMove, RecordedOutcome};
 use oncelog_engine::{Offset, SortedMap};
 
 use super::members::Claim;
@@ -42,7 +42,7 @@ pub struct Read {
 pub struct Step {
     pub number: i64,
     pub reads: Vec<Read>,
-    pub entry: Option<Box<Entry>>,
+    pub entry: Option<Box<HistoryEntry>>,
     /// Whether the caller must read what the entry wrote.
     pub wants_results: bool,
     pub results: Results,
@@ -116,14 +116,14 @@ impl Plan<'_> {
 }
 
 impl Audit {
-    pub fn steps(&mut self, number: i64, record: Record) -> Vec<Step> {
+    pub fn steps(&mut self, number: i64, record: HistoryRecord) -> Vec<Step> {
         match record {
-            Record::Entry(entry) => {
+            HistoryRecord::Entry(entry) => {
                 let claimed = self.members.claim(&self.scope.group, number, entry);
                 claimed.into_iter().map(|(number, entry, claim)| self.transaction(number, entry, claim)).collect()
             }
-            Record::Moved(moved) if moved.group == self.scope.group => vec![self.moved(number, &moved)],
-            Record::Gap(gap) => {
+            HistoryRecord::Moved(moved) if moved.group == self.scope.group => vec![self.moved(number, &moved)],
+            HistoryRecord::Gap(gap) => {
                 // What the group did in a gap before its first record lies before that record's offsets.
                 if !self.lanes.is_empty() && self.counts(number) && self.gaps.len() < MAX_GAPS {
                     self.gaps.push((number, gap));
@@ -132,7 +132,7 @@ impl Audit {
                 self.last_unread = Some(number);
                 Vec::new()
             }
-            Record::Moved(_) | Record::Fenced(_) => Vec::new(),
+            HistoryRecord::Moved(_) | HistoryRecord::Fenced(_) => Vec::new(),
         }
     }
 
@@ -142,12 +142,12 @@ impl Audit {
         (reason, self.scope.since.is_none())
     }
 
-    fn transaction(&mut self, number: i64, entry: Box<Entry>, claim: Claim) -> Step {
+    fn transaction(&mut self, number: i64, entry: Box<HistoryEntry>, claim: Claim) -> Step {
         let is_read = number >= self.scope.reads_from;
         let counts = self.counts(number);
         let before_first = self.before_first(false);
         let mut reads = Vec::new();
-        for Move { group, topic, partition, from, to } in entry.moves() {
+        for OffsetMove { group, topic, partition, from, to } in entry.moves() {
             let Some(to) = to.filter(|_| group == self.scope.group) else { continue };
             let (id, lane) = self.lane(topic, &entry.topic_ids, partition);
             let mut plan = Plan { id, lane, reads: &mut reads, counts };
@@ -179,16 +179,16 @@ impl Audit {
             plan.lane.last = Some(to);
             plan.lane.is_plain = false;
         }
-        let is_needed = entry.outcome == Ended::Committed || claim == Claim::Own;
+        let is_needed = entry.outcome == RecordedOutcome::Committed || claim == Claim::Own;
         Step { entry: Some(entry), wants_results: is_read && is_needed, ..Step::new(number, reads) }
     }
 
-    fn moved(&mut self, number: i64, moved: &Moved) -> Step {
+    fn moved(&mut self, number: i64, moved: &MoveRecord) -> Step {
         let counts = self.counts(number);
         let before_first = self.before_first(moved.moved == MoveCause::Start);
         let mover = Arc::new(Mover::of(moved));
         let mut reads = Vec::new();
-        for Move { topic, partition, from, to, .. } in moved.moves() {
+        for OffsetMove { topic, partition, from, to, .. } in moved.moves() {
             let topic_id = moved.topic_ids.get(topic);
             let is_known = |lane: &Lane| Some(&lane.source.topic_id) == topic_id && lane.committed_end > 0;
             let has_read_topic = from.is_none() && self.lanes.values().any(is_known);

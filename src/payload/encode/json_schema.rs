@@ -17,7 +17,7 @@ use oncelog_engine::SortedSet;
 use super::misfit;
 use crate::json_record::compact;
 use crate::limits::spend;
-use crate::schema::{Parts, Source};
+use crate::schema::{Parts, SchemaSource};
 
 /// All patterns of a schema share this. Each takes its share several times.
 const PATTERN_BYTES: usize = 4 << 20;
@@ -49,7 +49,7 @@ struct Costs {
 }
 
 impl Documents {
-    pub(crate) fn parse(text: &str, references: &[Source], parts: &mut Parts) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str, references: &[SchemaSource], parts: &mut Parts) -> Result<Self, String> {
         let mut patterns = SortedSet::new();
         let mut read = |text: &str| {
             memchr::memchr_iter(b'{', text.as_bytes()).try_for_each(|_| parts.add(0))?;

@@ -19,21 +19,21 @@ use oncelog_engine::SortedSet;
 use super::json::respell;
 use super::limits::{Flaw, LIST_NODES, MAX_JSON_BYTES, OBJECT_NODES, bounded, count, spend};
 use super::node::{Field, Node, Tokens, content, is_too_deep};
-use super::registry::{Registry, Wanted};
+use super::registry::{RegistryClient, Wanted};
 use super::schema::{Parts, Purpose, Schema};
-use super::{Part, unframe};
+use super::{RecordPart, unframe};
 
 /// A schema that is ready for writing.
-pub struct Encoder {
+pub struct SchemaEncoder {
     id: i32,
     schema: Schema,
     /// The name of a Protobuf message. Without it, the first is meant.
     message: Option<String>,
 }
 
-impl Registry {
+impl RegistryClient {
     /// Loads the latest version of `SUBJECT`, or of `SUBJECT#Message`.
-    pub async fn encoder_of_subject(&self, name: &str) -> Result<Encoder, String> {
+    pub async fn encoder_of_subject(&self, name: &str) -> Result<SchemaEncoder, String> {
         let (subject, message) =
             name.rsplit_once('#').map_or((name, None), |(subject, it)| (subject, Some(it.to_owned())));
         let (id, schema) = self.load_for_writing(Wanted::Latest(subject)).await?;
@@ -44,17 +44,17 @@ impl Registry {
                 return Err(format!("the schema of {subject} is not Protobuf, so it has no messages"));
             }
         }
-        Ok(Encoder { id, schema, message })
+        Ok(SchemaEncoder { id, schema, message })
     }
 
     /// Loads the schema that the id means in this part of a record of the topic.
-    pub async fn encoder_of_id(&self, id: i32, topic: &str, part: Part) -> Result<Encoder, String> {
+    pub async fn encoder_of_id(&self, id: i32, topic: &str, part: RecordPart) -> Result<SchemaEncoder, String> {
         let (id, schema) = self.load_for_writing(Wanted::Id(id, &part.subject(topic))).await?;
-        Ok(Encoder { id, schema, message: None })
+        Ok(SchemaEncoder { id, schema, message: None })
     }
 }
 
-impl Encoder {
+impl SchemaEncoder {
     /// Takes a schema that is at hand, and that has no references.
     pub fn new(id: i32, kind: &str, text: &str) -> Result<Self, String> {
         Ok(Self { id, schema: Schema::parse(kind, text, &[], Purpose::Writing, &mut Parts::default())?, message: None })

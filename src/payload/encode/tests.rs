@@ -1,18 +1,19 @@
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::Encoder;
-use crate::schema::{Parts, Purpose, Schema, Source};
+use super::SchemaEncoder;
+use crate::schema::{Parts, Purpose, Schema, SchemaSource};
 
-fn encoder(kind: &str, text: &str) -> Encoder {
-    let references = [Source { name: "id.json".to_owned(), text: r#"{"type": "integer", "minimum": 1}"#.to_owned() }];
+fn encoder(kind: &str, text: &str) -> SchemaEncoder {
+    let references =
+        [SchemaSource { name: "id.json".to_owned(), text: r#"{"type": "integer", "minimum": 1}"#.to_owned() }];
     let references = if kind == "JSON" { &references[..] } else { &[] };
     let schema = Schema::parse(kind, text, references, Purpose::Writing, &mut Parts::default()).unwrap();
-    Encoder { id: 7, schema, message: None }
+    SchemaEncoder { id: 7, schema, message: None }
 }
 
 /// Each row has a value, and what it is decoded as or a part of its error.
-fn check(encoder: &Encoder, rows: &[(&str, Result<&str, &str>)]) {
+fn check(encoder: &SchemaEncoder, rows: &[(&str, Result<&str, &str>)]) {
     for (given, expected) in rows {
         match (encoder.encode(given.as_bytes()), expected) {
             (Ok(bytes), Ok(json)) => {
@@ -153,8 +154,9 @@ fn protobuf_is_encoded_as_it_is_decoded_or_refused_by_name() {
 #[test]
 fn an_edit_keeps_the_message_and_no_edit_keeps_the_bytes() {
     let shop = encoder("PROTOBUF", SHOP);
-    let item =
-        Encoder { message: Some("Item".to_owned()), ..encoder("PROTOBUF", SHOP) }.encode(br#"{"sizes":[1]}"#).unwrap();
+    let item = SchemaEncoder { message: Some("Item".to_owned()), ..encoder("PROTOBUF", SHOP) }
+        .encode(br#"{"sizes":[1]}"#)
+        .unwrap();
     assert_eq!(item[5..], [2, 2, 10, 1, 1]);
     assert_eq!(shop.apply_edit(Some(&item), r#"{"sizes":[2]}"#).unwrap()[5..], [2, 2, 10, 1, 2]);
     let unpacked = b"\0\0\0\0\x07\x02\x02\x08\x01";
@@ -204,7 +206,7 @@ fn a_json_schema_gets_nothing_but_its_references() {
         (json!({"$ref": "http://127.0.0.1:1/schema.json"}), "not among the references"),
         (json!({"pattern": "(?=a)"}), "regex"),
     ] {
-        let refusal = Encoder::new(1, "JSON", &schema.to_string()).err().unwrap();
+        let refusal = SchemaEncoder::new(1, "JSON", &schema.to_string()).err().unwrap();
         assert!(refusal.contains(why), "{refusal}");
     }
 }

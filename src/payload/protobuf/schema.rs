@@ -14,7 +14,7 @@ use oncelog_engine::SortedSet;
 use super::survey::next_field;
 use crate::common_types;
 use crate::limits::{Flaw, MAX_DEPTH};
-use crate::schema::{Parts, Purpose, Source};
+use crate::schema::{Parts, Purpose, SchemaSource};
 
 const MAIN_FILE: &str = "(the schema)";
 /// The numbers of `message_type` and `nested_type` in descriptor.proto.
@@ -28,7 +28,12 @@ pub(crate) struct File {
     pub(super) is_text: bool,
 }
 
-pub(crate) fn parse(text: &str, references: &[Source], purpose: Purpose, parts: &mut Parts) -> Result<File, String> {
+pub(crate) fn parse(
+    text: &str,
+    references: &[SchemaSource],
+    purpose: Purpose,
+    parts: &mut Parts,
+) -> Result<File, String> {
     let mut pool = DescriptorPool::new();
     let sources = references.iter().map(|source| (source.name.as_str(), source.text.as_str()));
     sources.chain([(MAIN_FILE, text)]).try_for_each(|(name, text)| add(&mut pool, name, text, purpose, parts))?;

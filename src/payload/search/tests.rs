@@ -3,35 +3,40 @@ use std::fmt::Write;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use oncelog_engine::batch::build::{Batch, Record};
-use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::build::{BatchToWrite, RecordToWrite};
+use oncelog_engine::batch::contents::BatchContents;
 
-use super::Obstacle::{Encrypted, IdInHeader, Undecoded, Unparsed};
-use super::Verdict::{Match, Miss, Unsearched};
+use super::SearchObstacle::{Encrypted, IdInHeader, Undecoded, Unparsed};
+use super::SearchVerdict::{Match, Miss, Unsearched};
 use super::*;
-use crate::Decoder;
+use crate::RecordDecoder;
 
-fn judge(filter: &Filter, key: Option<&[u8]>, value: &[u8]) -> Verdict {
-    judge_record(filter, Record { key: key.map(Vec::from), value: Some(value.into()), ..Record::default() }, None)
+fn judge(filter: &SearchFilter, key: Option<&[u8]>, value: &[u8]) -> SearchVerdict {
+    judge_record(
+        filter,
+        RecordToWrite { key: key.map(Vec::from), value: Some(value.into()), ..RecordToWrite::default() },
+        None,
+    )
 }
 
 /// `meaning` is what a registry would make of the value.
-fn judge_record(filter: &Filter, record: Record, meaning: Option<Meaning>) -> Verdict {
-    let batch =
-        Batch { producer: (-1, -1, -1), transactional: false, wall_ms: 50, records: vec![record] }.encode().unwrap();
-    let contents = Contents::of(&batch, usize::MAX).unwrap();
+fn judge_record(filter: &SearchFilter, record: RecordToWrite, meaning: Option<ValueMeaning>) -> SearchVerdict {
+    let batch = BatchToWrite { producer: (-1, -1, -1), transactional: false, wall_ms: 50, records: vec![record] }
+        .encode()
+        .unwrap();
+    let contents = BatchContents::of(&batch, usize::MAX).unwrap();
     let record = contents.records().next().unwrap().unwrap();
-    let mut shown = Decoder::new(None, std::time::Duration::ZERO).show("t", &record);
-    shown.value = meaning.map(|meaning| Framed { schema_id: 1, meaning }).or(shown.value);
-    Search::new(filter).judge(&shown)
+    let mut shown = RecordDecoder::new(None, std::time::Duration::ZERO).show("t", &record);
+    shown.value = meaning.map(|meaning| SchemaFramed { schema_id: 1, meaning }).or(shown.value);
+    RecordSearch::new(filter).judge(&shown)
 }
 
-fn text(text: &str) -> Filter {
-    Filter { text: text.to_owned(), ..Filter::default() }
+fn text(text: &str) -> SearchFilter {
+    SearchFilter { text: text.to_owned(), ..SearchFilter::default() }
 }
 
-fn fields(conditions: &[&str]) -> Filter {
-    Filter { conditions: conditions.iter().map(|it| it.parse().unwrap()).collect(), ..Filter::default() }
+fn fields(conditions: &[&str]) -> SearchFilter {
+    SearchFilter { conditions: conditions.iter().map(|it| it.parse().unwrap()).collect(), ..SearchFilter::default() }
 }
 
 #[test]
@@ -55,7 +60,7 @@ fn text_is_found_in_any_spelling_and_case() {
     ] {
         assert_eq!(judge(&text(wanted), None, stored.as_bytes()), verdict, "{wanted} in {stored}");
     }
-    assert_eq!(Search::new(&text("müller")).find(br#"{"a": "\u00e4", "b": "M\u00fcller"}"#), Some(22));
+    assert_eq!(RecordSearch::new(&text("müller")).find(br#"{"a": "\u00e4", "b": "M\u00fcller"}"#), Some(22));
 }
 
 #[test]
@@ -93,14 +98,15 @@ fn fields_are_compared_exactly_and_what_cannot_be_read_is_told() {
 fn another_notation_is_refused_with_ours() {
     let paths = [".id=7", "$.id=7", "a[0].b=1", "a.*.b=1", "/a/b=1", "a->b=1"];
     for text in ["id", "id = 7", "id= 7", "id==7", "id!=8", "id>=7", "id=~7", "id='7'"].into_iter().chain(paths) {
-        assert!(text.parse::<Condition>().unwrap_err().contains("such as customer.id=42"), "{text}");
+        assert!(text.parse::<FieldCondition>().unwrap_err().contains("such as customer.id=42"), "{text}");
     }
 }
 
 #[test]
 fn what_a_schema_hides_is_no_miss() {
-    let decoded =
-        |format, is_encrypted| Some(Meaning::Decoded { format, json: r#"{"order_id":5}"#.to_owned(), is_encrypted });
+    let decoded = |format, is_encrypted| {
+        Some(ValueMeaning::Decoded { format, json: r#"{"order_id":5}"#.to_owned(), is_encrypted })
+    };
     for (condition, value, header, meaning, verdict) in [
         ("orderId=5", "", "h", decoded("Protobuf", false), Match),
         ("orderId=5", "", "h", decoded("Avro", false), Miss),
@@ -110,7 +116,11 @@ fn what_a_schema_hides_is_no_miss() {
         ("id=1", r#"{"id":2}"#, "__value_schema_id", None, Miss),
         ("id=1", "\x02", "__key_schema_id", None, Miss),
     ] {
-        let record = Record { value: Some(value.into()), headers: vec![(header.into(), None)], ..Record::default() };
+        let record = RecordToWrite {
+            value: Some(value.into()),
+            headers: vec![(header.into(), None)],
+            ..RecordToWrite::default()
+        };
         assert_eq!(
             judge_record(&fields(&[condition]), record.clone(), meaning.clone()),
             verdict,
@@ -124,7 +134,7 @@ fn what_a_schema_hides_is_no_miss() {
 
 #[test]
 fn a_key_and_a_time_are_exact() {
-    let rows: [(&str, Option<&[u8]>, i64, Verdict); 7] = [
+    let rows: [(&str, Option<&[u8]>, i64, SearchVerdict); 7] = [
         ("order-471", Some(b"order-471"), 50, Match),
         ("order-471", Some(b"order-471"), 49, Miss),
         ("order-471", Some(b"order-4711"), 50, Miss),
@@ -134,7 +144,8 @@ fn a_key_and_a_time_are_exact() {
         ("k", Some(b"\0\0\0\0\x01\x02k"), 49, Miss),
     ];
     for (wanted, key, until, verdict) in rows {
-        let filter = Filter { key: Some(wanted.to_owned()), until_unix_ms: Some(until), ..Filter::default() };
+        let filter =
+            SearchFilter { key: Some(wanted.to_owned()), until_unix_ms: Some(until), ..SearchFilter::default() };
         assert_eq!(judge(&filter, key, b""), verdict, "{wanted} {key:?} {until}");
     }
 }
@@ -196,7 +207,7 @@ proptest! {
         flatten(&value, "", &mut texts, &mut leaves);
         flatten(&other, "", &mut Vec::new(), &mut other_leaves);
         for stored in spellings(&value) {
-            let verdict = |filter: &Filter| judge(filter, None, stored.as_bytes());
+            let verdict = |filter: &SearchFilter| judge(filter, None, stored.as_bytes());
             let has_text = texts.iter().any(|it| it.to_lowercase().contains(&sought.to_lowercase()));
             // ASCII may also match JSON's own punctuation and escapes.
             if has_text || sought.chars().all(|it| !it.is_ascii()) {

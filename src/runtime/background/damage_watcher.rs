@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::messages::{Outgoing, PartitionMessage};
 use crate::scheduler::router::Router;
 use crate::waiting::sleeper::SweepMessage;
-use crate::waiting::sleeper::{Sleeper, Stopped};
+use crate::waiting::sleeper::{ShuttingDown, SweepSleeper};
 
 /// The pauses after startup are short, so that a broker whose files were put right is ready soon. They double.
 const FIRST_PAUSE: Duration = Duration::from_millis(5);
@@ -16,23 +16,23 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 pub struct DamageWatcher {
     router: Arc<Router>,
-    sleeper: Sleeper,
+    sleeper: SweepSleeper,
 }
 
 impl DamageWatcher {
     /// `waker` must end a pause of `sleeper`.
-    pub fn new(router: Arc<Router>, sleeper: Sleeper, waker: Sender<SweepMessage>) -> Self {
+    pub fn new(router: Arc<Router>, sleeper: SweepSleeper, waker: Sender<SweepMessage>) -> Self {
         router.partitions.damages().watcher.get_or_init(|| waker);
         Self { router, sleeper }
     }
 
     /// Runs until it receives `Stop`.
     pub fn run(self) {
-        let Err(Stopped) = self.watch();
+        let Err(ShuttingDown) = self.watch();
         self.router.store_damages();
     }
 
-    fn watch(&self) -> Result<Infallible, Stopped> {
+    fn watch(&self) -> Result<Infallible, ShuttingDown> {
         let partitions = &self.router.partitions;
         let mut pause = FIRST_PAUSE;
         loop {
@@ -46,7 +46,7 @@ impl DamageWatcher {
         }
     }
 
-    fn recheck(&self) -> Result<(), Stopped> {
+    fn recheck(&self) -> Result<(), ShuttingDown> {
         let partitions = &self.router.partitions;
         let mut between_steps = || {
             if partitions.damages().awaits_store() {

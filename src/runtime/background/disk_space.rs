@@ -6,7 +6,7 @@ use std::sync::mpsc::Sender;
 use oncelog_engine::Now;
 use oncelog_metrics::DiskGauges;
 use oncelog_store::StoreError;
-use oncelog_store::space::{ReserveRenewal, Space, SpaceLevel, SpaceUsage};
+use oncelog_store::space::{DiskSpace, ReserveRenewal, SpaceLevel, SpaceUsage};
 
 use crate::messages::CoordinatorMessage;
 use crate::scheduler::router::Router;
@@ -19,7 +19,7 @@ const MAX_PAUSE_MS: i64 = 3_600_000;
 
 /// The monitor runs on its own thread, because the disk may block it.
 pub struct SpaceMonitor {
-    space: Arc<Space>,
+    space: Arc<DiskSpace>,
     sweeps: Sender<SweepMessage>,
     next_mono_ms: i64,
     /// The time of the next attempt to renew the reserve.
@@ -33,7 +33,7 @@ pub struct SpaceMonitor {
 
 impl SpaceMonitor {
     /// The monitor requests a retention sweep through `sweeps` when space runs low.
-    pub fn new(space: Arc<Space>, sweeps: Sender<SweepMessage>) -> Self {
+    pub fn new(space: Arc<DiskSpace>, sweeps: Sender<SweepMessage>) -> Self {
         Self {
             space,
             sweeps,

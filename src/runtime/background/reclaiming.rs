@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use oncelog_store::disk::Disk;
 use oncelog_store::reclaim::NextStep;
-use oncelog_store::space::{Space, SpaceLevel};
+use oncelog_store::space::{DiskSpace, SpaceLevel};
 
 use crate::scheduler::router::Router;
-use crate::waiting::sleeper::Sleeper;
+use crate::waiting::sleeper::SweepSleeper;
 
 /// Commits have the disk to themselves for this long between two steps.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Runs until the broker stops. The disk's reclaimer must wake `sleeper`.
-pub fn run(disk: &dyn Disk, space: &Space, router: &Router, sleeper: &Sleeper) {
+pub fn run(disk: &dyn Disk, space: &DiskSpace, router: &Router, sleeper: &SweepSleeper) {
     let Some(reclaimer) = disk.reclaimer() else { return };
     loop {
         let wait = match reclaimer.step(disk, sleeper.clock().mono_ms(), space.level() == SpaceLevel::Low) {

@@ -12,7 +12,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use crate::waiting::sleeper::SweepMessage;
 use oncelog_clock::Clock;
 use oncelog_engine::catalog::BrokerLevels;
-use oncelog_engine::log::Retention;
+use oncelog_engine::log::RetentionLimits;
 use oncelog_engine::{Now, PartitionId};
 use oncelog_store::StoreError;
 use oncelog_store::log::{LogReader, has_deleted_segment, may_expire};
@@ -44,7 +44,7 @@ fn sweep(router: &Router, levels: &BrokerLevels, now: Now) -> Result<Vec<Partiti
     let catalog = router.catalog();
     router.metrics().keep_topics(|name| catalog.topic(name.as_str()).is_some());
     for topic in catalog.iter() {
-        let retention = Retention::of(&topic.settings.in_effect(levels));
+        let retention = RetentionLimits::of(&topic.settings.in_effect(levels));
         for part in &topic.parts {
             let expired = match has_expired(router, *part, retention.as_ref(), now) {
                 Ok(expired) => expired,
@@ -88,7 +88,7 @@ fn apply_gradually(
 fn has_expired(
     router: &Router,
     part: PartitionId,
-    retention: Option<&Retention>,
+    retention: Option<&RetentionLimits>,
     now: Now,
 ) -> Result<bool, StoreError> {
     let Some(slot) = router.partitions.slot(part) else { return Ok(false) };

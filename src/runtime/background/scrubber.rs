@@ -13,16 +13,16 @@ use oncelog_engine::{Offset, PartitionId};
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{DamageNote, ReadAt, ReadKind};
 use oncelog_store::disk::Disk;
-use oncelog_store::error::Damage;
-use oncelog_store::log::Scrub;
+use oncelog_store::error::DataDamage;
+use oncelog_store::log::SegmentScrub;
 use oncelog_store::log::repair::repair_advice;
 use oncelog_store::scrub_position::ScrubPosition;
 
 use crate::messages::{Outgoing, PartitionMessage};
 use crate::owners::partition::published::Availability;
-use crate::scheduler::partitions::Slot;
+use crate::scheduler::partitions::PartitionSlot;
 use crate::scheduler::router::Router;
-use crate::waiting::sleeper::{Sleeper, Stopped, lower_priority};
+use crate::waiting::sleeper::{ShuttingDown, SweepSleeper, lower_priority};
 
 const STEP_BYTES: u64 = 256 << 10;
 
@@ -38,27 +38,27 @@ const SAVE_INTERVAL_MS: i64 = 60_000;
 const ATTEMPTS: u32 = 100;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-pub struct Scrubber {
+pub struct LogScrubber {
     settings: Storage,
     disk: Arc<dyn Disk>,
     /// `None` on a single node.
     replicated_state: Option<Arc<ReplicatedState>>,
     router: Arc<Router>,
     clock: Clock,
-    sleeper: Sleeper,
+    sleeper: SweepSleeper,
     position: ScrubPosition,
     stored_mono_ms: i64,
     /// The time of the broker's startup. The scrub's thread has a low priority, and may begin much later.
     started_wall_ms: i64,
 }
 
-impl Scrubber {
+impl LogScrubber {
     pub fn new(
         settings: Storage,
         disk: Arc<dyn Disk>,
         replicated_state: Option<Arc<ReplicatedState>>,
         router: Arc<Router>,
-        sleeper: Sleeper,
+        sleeper: SweepSleeper,
     ) -> Self {
         let clock = sleeper.clock();
         let position = ScrubPosition::default();
@@ -92,10 +92,10 @@ impl Scrubber {
             self.position.began_wall_ms = Some(self.started_wall_ms - into_interval_ms);
         }
         self.router.metrics().set_scrub_finished(self.position.finished_wall_ms);
-        let Err(Stopped) = self.run_passes();
+        let Err(ShuttingDown) = self.run_passes();
     }
 
-    fn run_passes(&mut self) -> Result<std::convert::Infallible, Stopped> {
+    fn run_passes(&mut self) -> Result<std::convert::Infallible, ShuttingDown> {
         let interval_ms = self.settings.scrub_interval_ms;
         let first_mono_ms = self.stored_mono_ms.saturating_add(START_DELAY_MS.min(interval_ms));
         self.hand_over_findings();
@@ -121,13 +121,16 @@ impl Scrubber {
         for (part, from) in findings {
             let why = format!("an earlier scrub has found damage in the partition with id {}", part.0);
             let read = ReadAt { from, kind: ReadKind::Scrub };
-            self.router.partitions.damages().record_earlier(part, DamageNote { read, damage: Damage::of_content(why) });
+            self.router
+                .partitions
+                .damages()
+                .record_earlier(part, DamageNote { read, damage: DataDamage::of_content(why) });
         }
         self.router.store_damages();
         self.store();
     }
 
-    fn scrub_cached(&self) -> Result<(), Stopped> {
+    fn scrub_cached(&self) -> Result<(), ShuttingDown> {
         let Some(mut scrub) = self.replicated_state.clone().map(CacheScrub::new) else { return Ok(()) };
         let mut failures = 0;
         loop {
@@ -150,7 +153,7 @@ impl Scrubber {
         }
     }
 
-    fn finish_pass(&mut self) -> Result<(), Stopped> {
+    fn finish_pass(&mut self) -> Result<(), ShuttingDown> {
         self.scrub_cached()?;
         let (first, offset) = self.position.next.unwrap_or((PartitionId(0), 0));
         let parts: Vec<_> = self.router.partitions.all().into_iter().map(|(part, _)| part).collect();
@@ -168,7 +171,7 @@ impl Scrubber {
         Ok(())
     }
 
-    fn scrub_partition(&mut self, part: PartitionId, mut from: Offset) -> Result<(), Stopped> {
+    fn scrub_partition(&mut self, part: PartitionId, mut from: Offset) -> Result<(), ShuttingDown> {
         let mut why = "it cannot be opened".to_owned();
         for _ in 0..ATTEMPTS {
             match self.attempt(part, &mut from)? {
@@ -190,7 +193,7 @@ impl Scrubber {
     }
 
     /// Verifies the partition from `from` on, and moves that past the sound segments.
-    fn attempt(&mut self, part: PartitionId, from: &mut Offset) -> Result<Attempt, Stopped> {
+    fn attempt(&mut self, part: PartitionId, from: &mut Offset) -> Result<Attempt, ShuttingDown> {
         let Some(slot) = self.router.partitions.slot(part) else { return Ok(Attempt::Done) };
         let reader = slot.shared.reader();
         let view = slot.shared.published();
@@ -200,7 +203,7 @@ impl Scrubber {
             (Availability::Unloaded, _) => return self.attempt_unopened(part, &slot, from),
             (Availability::Damaged | Availability::Gone, _) => return Ok(Attempt::Done),
         };
-        let mut scrub = Scrub::new(reader.clone(), *from, view.high_watermark);
+        let mut scrub = SegmentScrub::new(reader.clone(), *from, view.high_watermark);
         let verified = self.verify(part, &mut scrub, from)?;
         let read = ReadAt { from: scrub.reached().max(view.log_start), kind: ReadKind::Scrub };
         // A reload or the topic's deletion is published before it changes a file.
@@ -213,7 +216,12 @@ impl Scrubber {
         })
     }
 
-    fn attempt_unopened(&mut self, part: PartitionId, slot: &Slot, from: &mut Offset) -> Result<Attempt, Stopped> {
+    fn attempt_unopened(
+        &mut self,
+        part: PartitionId,
+        slot: &PartitionSlot,
+        from: &mut Offset,
+    ) -> Result<Attempt, ShuttingDown> {
         let partitions = &self.router.partitions;
         let Some(source) = partitions.unopened(slot) else { return Ok(Attempt::Later(None)) };
         let verified = match source.scrub(partitions.starts(), *from) {
@@ -229,9 +237,9 @@ impl Scrubber {
     fn verify(
         &mut self,
         part: PartitionId,
-        scrub: &mut Scrub,
+        scrub: &mut SegmentScrub,
         from: &mut Offset,
-    ) -> Result<Result<(), StoreError>, Stopped> {
+    ) -> Result<Result<(), StoreError>, ShuttingDown> {
         loop {
             let step = scrub.step(STEP_BYTES);
             *from = scrub.resumes_at();

@@ -9,7 +9,7 @@ use oncelog_engine::access::{AccessError, Acl, AclFilter, CredentialChange, Perm
 use oncelog_engine::coordinator::access::select_acls;
 use oncelog_engine::{Refusal, SortedSet};
 
-use crate::audit::Author;
+use crate::audit::ChangeAuthor;
 use crate::broker::{Broker, expect_reply};
 use crate::messages::{Command, Reply};
 use crate::waiting::futures::blocking;
@@ -19,13 +19,17 @@ const BYTES_PER_TURN: usize = 256 << 10;
 
 impl Broker {
     /// Creates ACLs in one commit, and returns a result for each. An ACL that already exists is not an error.
-    pub async fn create_acls(&self, by: &Author, acls: Vec<Acl>) -> Result<Vec<Result<(), AccessError>>, Refusal> {
+    pub async fn create_acls(
+        &self,
+        by: &ChangeAuthor,
+        acls: Vec<Acl>,
+    ) -> Result<Vec<Result<(), AccessError>>, Refusal> {
         expect_reply!(Reply::AclsCreated, self.change_access(by, AccessChange::CreateAcls(acls)).await?)
     }
 
     /// Deletes ACLs, and returns those that each filter matched. Too many broad filters are a `PolicyViolation`. Those
     /// that deny go last, so that a deletion that takes several commits allows nothing meanwhile that it should not.
-    pub async fn delete_acls(&self, by: &Author, filters: Vec<AclFilter>) -> Result<Vec<Vec<Acl>>, Refusal> {
+    pub async fn delete_acls(&self, by: &ChangeAuthor, filters: Vec<AclFilter>) -> Result<Vec<Vec<Acl>>, Refusal> {
         let access = self.access();
         let selected = blocking(move || select_acls(&access, &filters)).await.map_err(|_| Refusal::RequestTimedOut)?;
         let matched = selected.ok_or(Refusal::PolicyViolation)?;
@@ -38,7 +42,7 @@ impl Broker {
     /// Sets and deletes credentials in one commit. The changes of one user succeed or fail together.
     pub async fn alter_credentials(
         &self,
-        by: &Author,
+        by: &ChangeAuthor,
         changes: Vec<CredentialChange>,
     ) -> Result<AlteredUsers, Refusal> {
         expect_reply!(
@@ -48,7 +52,7 @@ impl Broker {
     }
 
     /// Admin clients do not expect a coordinator's error from these requests.
-    pub(crate) async fn change_access(&self, by: &Author, change: AccessChange) -> Result<Reply, Refusal> {
+    pub(crate) async fn change_access(&self, by: &ChangeAuthor, change: AccessChange) -> Result<Reply, Refusal> {
         let reply = self.request(Command::ChangeAccess(change).by(Some(by))).await;
         let reply = reply
             .map_err(|refusal| if refusal == Refusal::NotCoordinator { Refusal::RequestTimedOut } else { refusal })?;

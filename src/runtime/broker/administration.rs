@@ -6,18 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use oncelog_engine::catalog::{
-    CatalogError, ChangeConfigs, Cleanup, CreateTopic, GrowTopic, Reassignment, Replication, Topic,
+    CatalogError, ChangeConfigs, CleanupPolicy, CreateTopic, GrowTopic, Reassignment, ReplicationPolicy, Topic,
 };
 use oncelog_engine::coordinator::describe::{SeenTxn, TxnDescription, TxnFilter};
 use oncelog_engine::coordinator::groups::GroupTopics;
 use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset, VisibleOffset};
-use oncelog_engine::coordinator::unfinished::Numbered;
+use oncelog_engine::coordinator::unfinished::NumberedTxn;
 use oncelog_engine::group::{GroupDescription, GroupListing};
 use oncelog_engine::log::incarnations::wall_ms_of;
 use oncelog_engine::partition::{AdminMarker, ProducerState};
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, TopicId, TopicName, TransactionalId, history};
 
-use crate::audit::{AuditLines, Author};
+use crate::audit::{AuditLines, ChangeAuthor};
 use crate::broker::{Broker, expect_reply, unexpected_reply};
 use crate::messages::{
     Command, CoordinatorGauges, CoordinatorMessage, CreateResult, Outgoing, PartitionMessage, Reply, StateQuery,
@@ -49,7 +49,7 @@ impl Broker {
     /// CreateTopics, with a result for each name. The random topic ids are generated here.
     pub async fn create_topics(
         &self,
-        by: Option<&Author>,
+        by: Option<&ChangeAuthor>,
         specs: Vec<CreateTopic>,
     ) -> Result<Vec<CreateResult>, Refusal> {
         if self.is_disk_low() && specs.iter().any(|spec| !spec.validate_only) {
@@ -59,7 +59,7 @@ impl Broker {
                 .map(|spec| (spec.name, Err((Refusal::KafkaStorageError, why.clone()))))
                 .collect());
         }
-        if self.defaults().replication == Replication::Refuse
+        if self.defaults().replication == ReplicationPolicy::Refuse
             && let Some(spec) = specs.iter().find(|spec| spec.replication_factor > 1)
         {
             self.router().partitions.warnings().replicas_refused(&spec.name, self.clock().now());
@@ -71,7 +71,7 @@ impl Broker {
     /// DeleteTopics, with a result for each key.
     pub async fn delete_topics(
         &self,
-        by: &Author,
+        by: &ChangeAuthor,
         keys: Vec<TopicKey>,
     ) -> Result<Vec<Result<(TopicId, TopicName), Refusal>>, Refusal> {
         self.outlast_epochs(&keys).await;
@@ -98,7 +98,7 @@ impl Broker {
     /// Repeats a command that handles only the first of its items, so that transactions can commit in between.
     async fn in_turns<Item: Clone, Done>(
         &self,
-        by: &Author,
+        by: &ChangeAuthor,
         items: &[Item],
         command: fn(Vec<Item>) -> Command,
         unpack: fn(Reply) -> Result<Deleted<Done>, Refusal>,
@@ -122,7 +122,7 @@ impl Broker {
     /// CreatePartitions, with a result for each name in order of first appearance.
     pub async fn grow_topics(
         &self,
-        by: Option<&Author>,
+        by: Option<&ChangeAuthor>,
         specs: Vec<GrowTopic>,
         validate_only: bool,
     ) -> Result<Vec<(String, Result<(), CatalogError>)>, Refusal> {
@@ -132,7 +132,7 @@ impl Broker {
         expect_reply!(Reply::Grown, self.request(Command::GrowTopics { specs, validate_only }.by(by)).await?)
     }
 
-    pub async fn reassign(&self, by: &Author, reassignment: Reassignment) -> Result<(), Refusal> {
+    pub async fn reassign(&self, by: &ChangeAuthor, reassignment: Reassignment) -> Result<(), Refusal> {
         self.request(Command::Reassign(reassignment).by(Some(by))).await.map(drop)
     }
 
@@ -140,7 +140,7 @@ impl Broker {
     /// disk space is low, because lowering the retention is a way to free space.
     pub async fn change_configs(
         &self,
-        by: Option<&Author>,
+        by: Option<&ChangeAuthor>,
         resources: Vec<ChangeConfigs>,
         validate_only: bool,
     ) -> Result<Vec<Result<(), CatalogError>>, Refusal> {
@@ -155,8 +155,8 @@ impl Broker {
     /// Refuses DeleteRecords on a topic whose only cleanup policy is compaction (T-540).
     pub fn may_delete_records(&self, topic: &Arc<Topic>) -> Result<(), Refusal> {
         match self.settings_of(topic).cleanup {
-            Cleanup::Compact => Err(Refusal::PolicyViolation),
-            Cleanup::Delete | Cleanup::CompactAndDelete | Cleanup::Never => Ok(()),
+            CleanupPolicy::Compact => Err(Refusal::PolicyViolation),
+            CleanupPolicy::Delete | CleanupPolicy::CompactAndDelete | CleanupPolicy::Never => Ok(()),
         }
     }
 
@@ -167,7 +167,7 @@ impl Broker {
     /// `OffsetOutOfRange` beyond the high watermark (T-540), `UnknownTopicOrPartition`, `KafkaStorageError`.
     pub async fn delete_records(
         &self,
-        by: Option<&Author>,
+        by: Option<&ChangeAuthor>,
         part: PartitionId,
         offset: Offset,
     ) -> Result<Offset, Refusal> {
@@ -254,19 +254,28 @@ impl Broker {
     }
 
     /// Atomically replaces offsets of a group without members. `CoordinatorState::reset_offsets` lists the refusals.
-    pub async fn reset_offsets(&self, by: &Author, group: GroupId, resets: Vec<OffsetReset>) -> Result<(), Refusal> {
+    pub async fn reset_offsets(
+        &self,
+        by: &ChangeAuthor,
+        group: GroupId,
+        resets: Vec<OffsetReset>,
+    ) -> Result<(), Refusal> {
         self.request(Command::ResetOffsets(group, resets).by(Some(by))).await.map(drop)
     }
 
     /// DeleteGroups, with a result for each group in request order.
-    pub async fn delete_groups(&self, by: &Author, ids: Vec<GroupId>) -> Result<Vec<Result<(), Refusal>>, Refusal> {
+    pub async fn delete_groups(
+        &self,
+        by: &ChangeAuthor,
+        ids: Vec<GroupId>,
+    ) -> Result<Vec<Result<(), Refusal>>, Refusal> {
         self.in_turns(by, &ids, Command::DeleteGroups, |reply| expect_reply!(Reply::Each, reply)).await
     }
 
     /// OffsetDelete (G-466), with a result for each partition in request order.
     pub async fn delete_offsets(
         &self,
-        by: &Author,
+        by: &ChangeAuthor,
         group: GroupId,
         parts: Vec<PartitionId>,
     ) -> Result<Vec<Result<(), Refusal>>, Refusal> {
@@ -354,7 +363,12 @@ impl Broker {
     /// - `ConcurrentTransactions` if the markers take too long. The abort still completes later.
     /// - `KafkaStorageError` if a marker is waiting for a damaged partition.
     /// - `ProducerFenced` if the id has another producer or transaction than `seen`.
-    pub async fn abort_txn(&self, by: Option<&Author>, id: TransactionalId, seen: SeenTxn) -> Result<(), Refusal> {
+    pub async fn abort_txn(
+        &self,
+        by: Option<&ChangeAuthor>,
+        id: TransactionalId,
+        seen: SeenTxn,
+    ) -> Result<(), Refusal> {
         self.request(Command::AbortTxn { id, seen }.by(by)).await.map(drop)
     }
 
@@ -362,7 +376,7 @@ impl Broker {
     /// [`abort_txn`](Self::abort_txn).
     pub async fn fence_producer(
         &self,
-        by: Option<&Author>,
+        by: Option<&ChangeAuthor>,
         id: TransactionalId,
         seen: SeenTxn,
         max_timeout_ms: i32,
@@ -383,7 +397,7 @@ impl Broker {
     }
 
     /// Returns the transactions that ended without their producer and are still kept, oldest first.
-    pub async fn unfinished_txns(&self) -> Result<Vec<Numbered>, Refusal> {
+    pub async fn unfinished_txns(&self) -> Result<Vec<NumberedTxn>, Refusal> {
         expect_reply!(Reply::Unfinished, self.query(StateQuery::Unfinished).await?)
     }
 
@@ -401,7 +415,7 @@ impl Broker {
     /// all partitions in one message before the first await.
     pub async fn write_markers(
         &self,
-        by: Option<&Author>,
+        by: Option<&ChangeAuthor>,
         mark: AdminMarker,
         parts: &[PartitionId],
     ) -> Vec<Result<(), Refusal>> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::group::consumer::{
-    ConsumerDescription, HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, Pattern,
+    ConsumerDescription, HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, TopicPattern,
 };
 use oncelog_engine::group::epochs::HeartbeatError;
 use oncelog_engine::{GroupId, Refusal, SortedSet, TopicName};
@@ -62,7 +62,7 @@ impl Broker {
         let mut matched = SortedSet::new();
         loop {
             // It is compiled for each round, so that thousands of waiting requests hold no compiled patterns.
-            let pattern = Pattern::compile(text)?;
+            let pattern = TopicPattern::compile(text)?;
             let visible = topics.by_ref().take(NAMES_AT_ONCE).filter(is_visible);
             matched.extend(visible.filter(|topic| pattern.matches(&topic.name)).map(|topic| topic.name.clone()));
             drop(pattern);

@@ -1,18 +1,18 @@
 //! The topics, users and ACLs that the configuration declares. Startup creates them, and a reset creates the topics again.
 
 use oncelog_config::{Config, DeclaredTopic};
-use oncelog_engine::catalog::{Catalog, CatalogError, CreateTopic, Creator, Declarations, TopicPlan};
+use oncelog_engine::catalog::{Catalog, CatalogError, CreateTopic, DeclarationStorage, TopicCreator, TopicPlan};
 use oncelog_engine::{Refusal, TopicId, history};
 use oncelog_store::meta::RowFormat;
 
-use crate::audit::Author;
+use crate::audit::ChangeAuthor;
 use crate::broker::Broker;
 use crate::messages::{AccessChange, Command};
 use crate::policy::declared_access;
 
 pub fn topic_spec(topic: &DeclaredTopic) -> CreateTopic {
     let configs = topic.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
-    let by = if topic.name == history::TOPIC { Creator::Broker } else { Creator::Client };
+    let by = if topic.name == history::TOPIC { TopicCreator::Broker } else { TopicCreator::Client };
     CreateTopic { partitions: topic.partitions, configs, by, ..CreateTopic::by_defaults(&topic.name) }
 }
 
@@ -34,13 +34,13 @@ pub fn planned(broker: &Broker, topics: &[DeclaredTopic]) -> Result<Vec<(TopicId
 }
 
 impl Broker {
-    pub fn declarations(&self) -> Declarations {
-        if self.can_store(RowFormat::Release070) { Declarations::Stored } else { Declarations::NotStored }
+    pub fn declarations(&self) -> DeclarationStorage {
+        if self.can_store(RowFormat::Release070) { DeclarationStorage::Stored } else { DeclarationStorage::NotStored }
     }
 
     /// Stores declarations that have been applied.
     pub async fn store_declarations(&self, topics: &[DeclaredTopic]) -> Result<(), Refusal> {
-        if topics.is_empty() || self.declarations() == Declarations::NotStored {
+        if topics.is_empty() || self.declarations() == DeclarationStorage::NotStored {
             return Ok(());
         }
         self.request(Command::StoreDeclarations(topics.iter().map(topic_spec).collect())).await.map(drop)
@@ -60,9 +60,9 @@ impl Broker {
     /// entry that a declaration has created and that is not known as declared.
     pub async fn store_declared_access(&self, config: &Config) -> Result<(), Refusal> {
         let declared = declared_access(config);
-        if declared == self.access().declared || self.declarations() == Declarations::NotStored {
+        if declared == self.access().declared || self.declarations() == DeclarationStorage::NotStored {
             return Ok(());
         }
-        self.change_access(&Author::settings(), AccessChange::StoreDeclared(declared)).await.map(drop)
+        self.change_access(&ChangeAuthor::settings(), AccessChange::StoreDeclared(declared)).await.map(drop)
     }
 }

@@ -6,14 +6,14 @@
 use bytes::Bytes;
 
 use oncelog_engine::batch::RecordsError;
-use oncelog_engine::batch::repeat::Repeat;
+use oncelog_engine::batch::repeat::RepeatedBatch;
 use oncelog_engine::{Offset, PartitionId, Refusal, TransactionalId};
 use oncelog_metrics::SequenceError;
 
 use super::Broker;
-use super::produce::Batch;
-use crate::messages::{Command, Duplicate, Produced};
-use crate::reading::log_reads::{Batches, Portion, ReadRange};
+use super::produce::ValidatedBatch;
+use crate::messages::{Command, DuplicateBatch, ProducedBatch};
+use crate::reading::log_reads::{ReadBatches, ReadPortion, ReadRange};
 
 impl Broker {
     /// Acknowledges a client's batch as a duplicate if it has the stored records.
@@ -23,9 +23,9 @@ impl Broker {
     pub(super) async fn confirm_duplicate(
         &self,
         part: PartitionId,
-        batch: Batch,
-        Duplicate { produced, txn_no }: Duplicate,
-    ) -> Result<Produced, Refusal> {
+        batch: ValidatedBatch,
+        DuplicateBatch { produced, txn_no }: DuplicateBatch,
+    ) -> Result<ProducedBatch, Refusal> {
         if self.has_stored_records(part, produced.base_offset, &batch).await? {
             self.metrics().duplicate_batch();
             return Ok(produced);
@@ -44,16 +44,21 @@ impl Broker {
         Ok(())
     }
 
-    async fn has_stored_records(&self, part: PartitionId, offset: Offset, batch: &Batch) -> Result<bool, Refusal> {
+    async fn has_stored_records(
+        &self,
+        part: PartitionId,
+        offset: Offset,
+        batch: &ValidatedBatch,
+    ) -> Result<bool, Refusal> {
         let stored = match self.read_original(part, offset, batch).await {
             Err(Refusal::OffsetOutOfRange) => Bytes::new(),
             read => read?,
         };
         let sent = batch.bytes.clone();
-        if !(Repeat { stored: &stored, sent: &sent }).needs_decoding() {
+        if !(RepeatedBatch { stored: &stored, sent: &sent }).needs_decoding() {
             return Ok(true);
         }
-        let compare = move |budget| match (Repeat { stored: &stored, sent: &sent }).has_same_records(budget) {
+        let compare = move |budget| match (RepeatedBatch { stored: &stored, sent: &sent }).has_same_records(budget) {
             Err(RecordsError::OverBudget) => None,
             compared => Some(compared),
         };
@@ -61,7 +66,7 @@ impl Broker {
     }
 
     /// The bytes count among those of Fetch responses until they are dropped.
-    async fn read_original(&self, part: PartitionId, from: Offset, batch: &Batch) -> Result<Bytes, Refusal> {
+    async fn read_original(&self, part: PartitionId, from: Offset, batch: &ValidatedBatch) -> Result<Bytes, Refusal> {
         let log = self.reader.readable(part).await?;
         let limit = from.saturating_add(batch.header.count.into());
         let mut max_bytes = batch.bytes.len();
@@ -69,8 +74,8 @@ impl Broker {
             let mut reserved = self.reader.reads().reserve_exact(max_bytes).await;
             let range = ReadRange { from, limit, max_bytes, at_least_one: true, reserved_bytes: max_bytes };
             match self.reader.read(&log, range).await? {
-                Portion::Batches(Batches { bytes, .. }) => return Ok(reserved.bind_all(bytes)),
-                Portion::Larger(header) => max_bytes = header.size().ok_or(Refusal::KafkaStorageError)?,
+                ReadPortion::Batches(ReadBatches { bytes, .. }) => return Ok(reserved.bind_all(bytes)),
+                ReadPortion::Larger(header) => max_bytes = header.size().ok_or(Refusal::KafkaStorageError)?,
             }
         }
     }

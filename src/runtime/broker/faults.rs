@@ -4,7 +4,7 @@ use crate::broker::{Broker, expect_reply};
 use crate::messages::CoordinatorFault;
 use crate::messages::{Command, Reply};
 use crate::owners::faults::ActiveFault;
-use crate::owners::faults::Faults;
+use crate::owners::faults::InjectedFaults;
 use oncelog_engine::catalog::TopicPlan;
 use oncelog_engine::coordinator::reset::ResetSummary;
 use oncelog_engine::{Offset, PartitionId, Refusal, TopicId, TransactionalId};
@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 
 impl Broker {
     /// Returns `None` unless fault injection is enabled.
-    pub fn faults(&self) -> Option<&Arc<Faults>> {
+    pub fn faults(&self) -> Option<&Arc<InjectedFaults>> {
         self.reader.faults.as_ref()
     }
 

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use oncelog_config::Config;
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
-use oncelog_engine::coordinator::diagnosis::{Diagnosis, GroupStatus, Lag, Lags};
+use oncelog_engine::coordinator::diagnosis::{Diagnosis, GroupStatus, PartitionLag, PartitionLags};
 use oncelog_engine::coordinator::offsets::{GroupProgress, VisibleOffset};
 use oncelog_engine::fetch::Isolation;
 use oncelog_engine::group::GroupType;
@@ -18,7 +18,7 @@ use oncelog_metrics::GroupLag;
 
 use super::Broker;
 use super::log_ends::LogEnds;
-use crate::owners::partition::readable::Readable;
+use crate::owners::partition::readable::ReadableLog;
 use crate::reading::next_record::NextRecord;
 use crate::waiting::futures::blocking;
 
@@ -95,7 +95,7 @@ impl Broker {
         deadline: Instant,
         permissions: &Permissions,
         on_unopened: &dyn Fn(PartitionId),
-    ) -> Lags {
+    ) -> PartitionLags {
         let catalog = self.catalog();
         let wall_ms = self.clock().now().wall_ms;
         let reads = |part| {
@@ -104,7 +104,7 @@ impl Broker {
                 .is_some_and(|(topic, _)| permissions.allows(Operation::Read, ResourceType::Topic, topic.name.as_str()))
         };
         let lag = |part: PartitionId| {
-            let Some(mut ends) = ends.get(&part).cloned() else { return Lag::default() };
+            let Some(mut ends) = ends.get(&part).cloned() else { return PartitionLag::default() };
             let seen = group.offsets.get(&part);
             let slot = self.router().partitions.slot(part);
             let from = first_unread(&ends, seen);
@@ -131,7 +131,7 @@ impl Broker {
                 }
                 next
             });
-            Lag { left_records: left_records.or(lag.left_records), ..lag }
+            PartitionLag { left_records: left_records.or(lag.left_records), ..lag }
         };
         group.parts_read(&catalog).into_iter().map(|part| (part, lag(part))).collect()
     }
@@ -148,7 +148,7 @@ impl Broker {
     }
 
     /// Goes on with the search for the first committed record. This function blocks on disk reads.
-    pub fn search_next(&self, log: &Readable, next: &mut NextRecord, end: Offset, deadline: Instant) {
+    pub fn search_next(&self, log: &ReadableLog, next: &mut NextRecord, end: Offset, deadline: Instant) {
         if let Err(refusal) = self.reader().search_next(log, next, end, deadline) {
             // The read has reported any damage, and the age stays unknown.
             tracing::debug!(%refusal, part = log.part().0, "cannot find the next record of a group");
@@ -156,7 +156,7 @@ impl Broker {
     }
 
     /// Counts the committed records from the headers of their batches. Returns `None` if they are too many or unreadable.
-    pub(super) fn count_records(&self, log: &Readable, offsets: Range<Offset>) -> Option<u64> {
+    pub(super) fn count_records(&self, log: &ReadableLog, offsets: Range<Offset>) -> Option<u64> {
         if log.unused().used_in(offsets.clone()) > COUNTED_LAG.into() {
             return None;
         }
@@ -175,14 +175,14 @@ pub fn lag_with_age(
     is_held_long: bool,
     wall_ms: i64,
     search: &mut dyn FnMut(Range<Offset>) -> NextRecord,
-) -> Lag {
+) -> PartitionLag {
     let lag = lag_in(ends, seen, is_held_long);
     if lag.lag_stable == Some(0) {
         return lag;
     }
     let end = if group_type == GroupType::Share { ends.high_watermark } else { ends.last_stable };
     let next = search(first_unread(ends, seen)..end);
-    Lag { left_records: next.is_absent(end).then_some(0), next_age_ms: next.age_ms(wall_ms), ..lag }
+    PartitionLag { left_records: next.is_absent(end).then_some(0), next_age_ms: next.age_ms(wall_ms), ..lag }
 }
 
 fn first_unread(ends: &LogEnds, seen: Option<&VisibleOffset>) -> Offset {
@@ -190,13 +190,13 @@ fn first_unread(ends: &LogEnds, seen: Option<&VisibleOffset>) -> Offset {
 }
 
 /// Returns what the offsets alone say about a group's lag in one partition.
-fn lag_in(ends: &LogEnds, seen: Option<&VisibleOffset>, is_held_long: bool) -> Lag {
+fn lag_in(ends: &LogEnds, seen: Option<&VisibleOffset>, is_held_long: bool) -> PartitionLag {
     let offsets = seen.map_or_else(|| behind(ends, ends.log_start), |seen| lag_of(ends, seen));
     let deleted = seen.map_or(ends.log_start, |commit| commit.offset)..ends.log_start;
     // A group that has committed beyond the last stable offset reads uncommitted, and waits for no transaction.
     let is_beyond = seen.is_some_and(|commit| commit.offset > ends.last_stable);
     let has_none_deleted = deleted.is_empty() || ends.has_no_record(deleted.clone());
-    Lag {
+    PartitionLag {
         lag_stable: Some(offsets.to_stable),
         lag_high_watermark: Some(offsets.to_high_watermark),
         left_records: (offsets.to_stable == 0).then_some(0),

@@ -4,13 +4,13 @@ use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 use std::time::Duration;
 
-use oncelog_engine::catalog::{CreateTopic, Creator, is_valid_topic_id};
+use oncelog_engine::catalog::{CreateTopic, TopicCreator, is_valid_topic_id};
 use oncelog_engine::{Refusal, TopicId, history};
 
 use super::{Broker, expect_reply, new_topic_id};
 use crate::messages::{Command, HistoryCommand, Reply};
 use crate::owners::partition::readable::whole_bounds;
-use crate::reading::walk::Direction;
+use crate::reading::walk::WalkDirection;
 use crate::waiting::futures::blocking;
 
 const PAUSE: Duration = Duration::from_millis(20);
@@ -19,7 +19,7 @@ const PAUSES: u32 = 50;
 impl Broker {
     /// Gives a new topic its id. The history, which the settings may declare, also gets its default configs.
     pub(crate) fn identify(&self, spec: CreateTopic) -> Result<(CreateTopic, TopicId), Refusal> {
-        if spec.name != history::TOPIC || spec.by != Creator::Broker || !self.defaults().has_history {
+        if spec.name != history::TOPIC || spec.by != TopicCreator::Broker || !self.defaults().has_history {
             return Ok((spec, new_topic_id()));
         }
         let disk_bytes = match self.leadership() {
@@ -40,7 +40,8 @@ impl Broker {
         if !self.defaults().has_history {
             return Ok(());
         }
-        let topic = self.identify(CreateTopic { by: Creator::Broker, ..CreateTopic::by_defaults(history::TOPIC) })?;
+        let topic =
+            self.identify(CreateTopic { by: TopicCreator::Broker, ..CreateTopic::by_defaults(history::TOPIC) })?;
         let created = expect_reply!(Reply::Created, self.request(Command::CreateTopics(vec![topic])).await?)?;
         created.into_iter().try_for_each(|(_, result)| match result {
             Ok(_) | Err((Refusal::TopicAlreadyExists, _)) => Ok(()),
@@ -56,10 +57,15 @@ impl Broker {
         let read = move || {
             let bounds = whole_bounds(&log.published)?;
             let mut oldest = None;
-            broker.reader().walk(&log, bounds.log_start..bounds.high_watermark, Direction::Forward, &mut |record| {
-                oldest = Some(record.timestamp);
-                ControlFlow::Break(())
-            })?;
+            broker.reader().walk(
+                &log,
+                bounds.log_start..bounds.high_watermark,
+                WalkDirection::Forward,
+                &mut |record| {
+                    oldest = Some(record.timestamp);
+                    ControlFlow::Break(())
+                },
+            )?;
             Ok(oldest)
         };
         blocking(read).await.map_err(|_stopping| Refusal::NotCoordinator)?

@@ -3,7 +3,7 @@
 use oncelog_store::meta::RowFormat;
 
 use crate::broker::Broker;
-use crate::cluster::{Lead, Leadership};
+use crate::cluster::{CurrentLeader, Leadership};
 
 impl Broker {
     /// Whether these kinds of rows may be stored. In a cluster they wait for `oncelog cluster upgrade`.
@@ -20,7 +20,7 @@ impl Broker {
     /// is stopping.
     pub(crate) async fn await_rules_in_force(&self) -> bool {
         // Startup answers nobody, and must not wait for the lease of a leader that has died.
-        let has_served = |it: &&Leadership| it.membership.lead() == Lead::Own || it.membership.is_resigning();
+        let has_served = |it: &&Leadership| it.membership.lead() == CurrentLeader::Own || it.membership.is_resigning();
         let Some(leadership) = self.leadership().filter(has_served) else { return true };
         let frame = leadership.writer.rules_frame();
         // Followers apply a frame when the next one shows that it is confirmed.

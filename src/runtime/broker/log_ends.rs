@@ -8,7 +8,7 @@ use oncelog_engine::{Offset, PartitionId, SortedMap};
 use oncelog_store::log::{end_of, restore_gaps_of};
 
 use crate::broker::Broker;
-use crate::owners::partition::published::{Availability, Published, SharedPartition};
+use crate::owners::partition::published::{Availability, PartitionView, SharedPartition};
 use crate::scheduler::router::Router;
 
 /// Where a partition begins and ends.
@@ -25,7 +25,7 @@ pub struct LogEnds {
 impl LogEnds {
     /// Returns the offsets of a partition, if it is open.
     pub fn served(shared: &SharedPartition) -> Option<Self> {
-        let Published { availability, log_start, last_stable, high_watermark, .. } = shared.published();
+        let PartitionView { availability, log_start, last_stable, high_watermark, .. } = shared.published();
         (availability == Availability::Open).then(|| Self {
             log_start,
             last_stable,

@@ -10,7 +10,7 @@ use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap};
 
 use super::Broker;
-use crate::owners::partition::readable::Readable;
+use crate::owners::partition::readable::ReadableLog;
 use crate::waiting::futures::blocking;
 
 /// A remembered step, and a group without its name. Each is less than a quarter of what the offset or the group counts in
@@ -96,7 +96,7 @@ impl Broker {
     }
 
     /// This function blocks on disk reads.
-    fn step_on(&self, log: &Readable, mut step: Step) -> Result<Step, Refusal> {
+    fn step_on(&self, log: &ReadableLog, mut step: Step) -> Result<Step, Refusal> {
         let end = log.published.last_stable;
         while step.reached < end && !step.is_at_record {
             let offsets = step.reached..end;

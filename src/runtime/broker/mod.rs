@@ -23,35 +23,35 @@ mod streams_groups;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::reading::{FetchReader, Logs};
+use crate::reading::{FetchReader, LogSource};
 use oncelog_engine::Offset;
-use oncelog_engine::access::Access;
+use oncelog_engine::access::AccessRules;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use oncelog_clock::Clock;
 use oncelog_config::Config;
-use oncelog_engine::catalog::{BrokerLevels, Catalog, Defaults, LogSettings, Topic};
-use oncelog_engine::client_metrics::Reports;
+use oncelog_engine::catalog::{BrokerLevels, Catalog, LogSettings, Topic, TopicDefaults};
+use oncelog_engine::client_metrics::MetricsReports;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, LeavingMember, SyncReply, SyncRequest};
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::txn::Addition;
-use oncelog_engine::txn::late::{FIRST_TICK, Tick};
+use oncelog_engine::txn::TxnAddition;
+use oncelog_engine::txn::late::{EventTick, FIRST_TICK};
 use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Now, Outcome, PartitionId, Producer, Refusal, SortedMap, TopicId, TransactionalId,
 };
 use oncelog_metrics::Metrics;
 
-use crate::audit::Author;
+use crate::audit::ChangeAuthor;
 use crate::broker::response_memory::ResponseMemory;
 use crate::cluster::Leadership;
 use crate::events::fencing::ConnectedClients;
 use crate::messages::{Command, CommitOffsets, CoordinatorMessage, Reply, StageOffsets, StateQuery, TxnSender};
-use crate::owners::faults::Faults;
+use crate::owners::faults::InjectedFaults;
 use crate::scheduler::router::Router;
 
-pub use produce::{AppendRefusal, Batch};
+pub use produce::{AppendRefusal, ValidatedBatch};
 
 /// The entry point for all requests. The owners make the decisions.
 ///
@@ -70,10 +70,10 @@ pub use produce::{AppendRefusal, Batch};
 pub struct Broker {
     router: Arc<Router>,
     reader: FetchReader,
-    identity: Identity,
-    defaults: Defaults,
+    identity: BrokerIdentity,
+    defaults: TopicDefaults,
     responses: ResponseMemory,
-    client_reports: Mutex<Reports>,
+    client_reports: Mutex<MetricsReports>,
     connected: Arc<ConnectedClients>,
     /// The next tick of the rule on late requests.
     ticks: AtomicU64,
@@ -84,7 +84,7 @@ pub struct Broker {
 }
 
 #[derive(Debug, Clone)]
-pub struct Identity {
+pub struct BrokerIdentity {
     pub cluster_id: String,
     pub node_id: i32,
     /// The number of this startup, which is also the leader epoch.
@@ -97,11 +97,11 @@ impl Broker {
         router: Arc<Router>,
         leadership: Option<Arc<Leadership>>,
         clock: Clock,
-        identity: Identity,
-        defaults: Defaults,
+        identity: BrokerIdentity,
+        defaults: TopicDefaults,
         config: &Config,
     ) -> Self {
-        let logs = Logs::Own { router: Arc::clone(&router), leadership };
+        let logs = LogSource::Own { router: Arc::clone(&router), leadership };
         Self {
             reader: FetchReader::new(logs, config, clock, Arc::clone(router.metrics())),
             router,
@@ -118,7 +118,7 @@ impl Broker {
     }
 
     #[must_use]
-    pub fn with_faults(mut self, faults: Option<Arc<Faults>>) -> Self {
+    pub fn with_faults(mut self, faults: Option<Arc<InjectedFaults>>) -> Self {
         self.reader.faults = faults;
         self
     }
@@ -139,7 +139,7 @@ impl Broker {
     }
 
     /// Returns the ACLs and credentials as they are on disk.
-    pub fn access(&self) -> Arc<Access> {
+    pub fn access(&self) -> Arc<AccessRules> {
         self.router.access()
     }
 
@@ -152,16 +152,16 @@ impl Broker {
     }
 
     /// Locks the metrics that clients have pushed. They are kept in memory only, so no owner is involved.
-    pub fn client_reports(&self) -> MutexGuard<'_, Reports> {
+    pub fn client_reports(&self) -> MutexGuard<'_, MetricsReports> {
         self.client_reports.lock()
     }
 
-    pub fn identity(&self) -> &Identity {
+    pub fn identity(&self) -> &BrokerIdentity {
         &self.identity
     }
 
     /// Returns the topic defaults and the broker settings that clients can describe.
-    pub fn defaults(&self) -> &Defaults {
+    pub fn defaults(&self) -> &TopicDefaults {
         &self.defaults
     }
 
@@ -184,11 +184,11 @@ impl Broker {
         self.reader.clock()
     }
 
-    pub fn next_tick(&self) -> Tick {
+    pub fn next_tick(&self) -> EventTick {
         self.ticks.load(Ordering::SeqCst)
     }
 
-    pub fn take_tick(&self) -> Tick {
+    pub fn take_tick(&self) -> EventTick {
         self.ticks.fetch_add(1, Ordering::SeqCst)
     }
 
@@ -274,7 +274,7 @@ impl Broker {
         &self,
         id: TransactionalId,
         producer: Producer,
-        addition: Addition,
+        addition: TxnAddition,
         client: Option<TxnSender>,
     ) -> impl Future<Output = Result<(), Refusal>> {
         self.add(id, producer, addition, client, false)
@@ -285,11 +285,11 @@ impl Broker {
         &self,
         id: TransactionalId,
         producer: Producer,
-        addition: Addition,
+        addition: TxnAddition,
         client: Option<TxnSender>,
         is_implicit: bool,
     ) -> Result<(), Refusal> {
-        if let Addition::Parts(parts) = &addition
+        if let TxnAddition::Parts(parts) = &addition
             && self.router().partitions.is_full_of_producers()
         {
             Box::pin(self.admit_producer(producer, parts.iter().copied().collect())).await?;
@@ -406,7 +406,7 @@ impl Broker {
     }
 
     /// OffsetCommit (O-606, O-607). That of a group's member has no author.
-    pub async fn commit_offsets(&self, by: Option<&Author>, commit: CommitOffsets) -> Result<(), Refusal> {
+    pub async fn commit_offsets(&self, by: Option<&ChangeAuthor>, commit: CommitOffsets) -> Result<(), Refusal> {
         self.request(Command::CommitOffsets(commit).by(by)).await.map(drop)
     }
 

@@ -6,23 +6,23 @@ use std::task::{Poll, ready};
 
 use bytes::Bytes;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::check::TimestampType;
 use oncelog_engine::partition::{RetryCause, TxnProtocol};
-use oncelog_engine::txn::late::Origin;
+use oncelog_engine::txn::late::RequestOrigin;
 use oncelog_engine::{Offset, PartitionId, Refusal, ReplyTo, TransactionalId};
-use oncelog_metrics::Verified;
+use oncelog_metrics::VerifyResult;
 use oncelog_store::space::SpaceLevel;
 
 use super::{Broker, unexpected_reply};
 use crate::events::sequence_error;
-use crate::messages::{Append, Duplicate, Outgoing, PartitionMessage, Produced, Reply};
+use crate::messages::{AppendRequest, DuplicateBatch, Outgoing, PartitionMessage, ProducedBatch, Reply};
 use crate::scheduler::pending_replies::PendingReply;
 
 /// One validated batch to store.
 #[derive(Debug, Clone)]
-pub struct Batch {
-    pub header: Header,
+pub struct ValidatedBatch {
+    pub header: BatchHeader,
     pub bytes: Bytes,
     /// The transactional id that the request named.
     pub id: Option<TransactionalId>,
@@ -46,7 +46,7 @@ const MAX_VERIFICATIONS: u32 = 3;
 /// Where a batch is on its way. Only a duplicate, or one that lacks its grant, needs an allocation.
 enum Storing<'a> {
     Appending(PendingReply<'a>),
-    Checking(Pin<Box<dyn Future<Output = Result<Produced, AppendRefusal>> + Send + 'a>>),
+    Checking(Pin<Box<dyn Future<Output = Result<ProducedBatch, AppendRefusal>> + Send + 'a>>),
     DiskLow,
 }
 
@@ -61,9 +61,9 @@ impl Broker {
     pub fn produce(
         &self,
         part: PartitionId,
-        batch: Batch,
-        origin: Option<Origin>,
-    ) -> impl Future<Output = Result<Produced, AppendRefusal>> + Unpin + '_ {
+        batch: ValidatedBatch,
+        origin: Option<RequestOrigin>,
+    ) -> impl Future<Output = Result<ProducedBatch, AppendRefusal>> + Unpin + '_ {
         let mut storing = if self.is_disk_low() {
             self.report_missed(part, &batch.header, RetryCause::Storage);
             Storing::DiskLow
@@ -91,10 +91,10 @@ impl Broker {
     async fn check(
         &self,
         part: PartitionId,
-        batch: Batch,
-        origin: Option<Origin>,
+        batch: ValidatedBatch,
+        origin: Option<RequestOrigin>,
         mut last: Appended,
-    ) -> Result<Produced, AppendRefusal> {
+    ) -> Result<ProducedBatch, AppendRefusal> {
         for _ in 0..MAX_VERIFICATIONS {
             if !matches!(last, Appended::Unverified) {
                 break;
@@ -120,20 +120,20 @@ impl Broker {
         }
     }
 
-    fn append(&self, part: PartitionId, batch: &Batch, origin: Option<Origin>) -> PendingReply<'_> {
+    fn append(&self, part: PartitionId, batch: &ValidatedBatch, origin: Option<RequestOrigin>) -> PendingReply<'_> {
         let waiting = self.router.pending_replies.register();
         self.router.deliver(Outgoing::Partition(part, append_message(Some(waiting.to), batch, origin)));
         waiting
     }
 
     /// Asks the coordinator about a batch that has no grant. It sends the grant again or gives the refusal (T-373).
-    async fn verify_partition(&self, part: PartitionId, batch: &Batch) -> Result<(), AppendRefusal> {
+    async fn verify_partition(&self, part: PartitionId, batch: &ValidatedBatch) -> Result<(), AppendRefusal> {
         let (Some(id), Some(producer)) = (batch.id.clone(), batch.header.producer()) else {
             return Err(refused(Refusal::InvalidTxnState));
         };
         let began = self.clock().exact();
         let verdict = self.verify_in_txn(id, producer, part).await;
-        let result = if verdict.is_ok() { Verified::Ok } else { Verified::Refused };
+        let result = if verdict.is_ok() { VerifyResult::Ok } else { VerifyResult::Refused };
         self.metrics().verified(result, self.clock().exact().saturating_sub(began));
         verdict.map_err(|refusal| {
             let fenced = refusal == Refusal::ProducerFenced;
@@ -147,7 +147,7 @@ impl Broker {
 
     /// Reports a batch that was refused before it reached the partition, so that later batches of its producer cannot
     /// overtake the retry.
-    pub fn report_missed(&self, part: PartitionId, header: &Header, cause: RetryCause) {
+    pub fn report_missed(&self, part: PartitionId, header: &BatchHeader, cause: RetryCause) {
         if header.producer().is_some() {
             self.router.deliver(Outgoing::Partition(part, PartitionMessage::Missed(Box::new(*header), cause)));
         }
@@ -165,8 +165,8 @@ fn refused(refusal: Refusal) -> AppendRefusal {
 
 /// What a partition has done with a batch, unless it has simply refused it.
 enum Appended {
-    Stored(Produced),
-    Duplicate(Box<Duplicate>),
+    Stored(ProducedBatch),
+    Duplicate(Box<DuplicateBatch>),
     Contradicts {
         txn_no: u64,
         log_start: Offset,
@@ -188,8 +188,8 @@ fn appended(reply: Reply) -> Result<Appended, AppendRefusal> {
     }
 }
 
-fn append_message(to: Option<ReplyTo>, batch: &Batch, origin: Option<Origin>) -> PartitionMessage {
-    PartitionMessage::Append(Box::new(Append {
+fn append_message(to: Option<ReplyTo>, batch: &ValidatedBatch, origin: Option<RequestOrigin>) -> PartitionMessage {
+    PartitionMessage::Append(Box::new(AppendRequest {
         to,
         header: batch.header,
         batch: batch.bytes.clone(),

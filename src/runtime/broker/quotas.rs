@@ -3,7 +3,7 @@
 use oncelog_engine::Refusal;
 use oncelog_engine::quota::{QuotaChange, QuotaError};
 
-use crate::audit::Author;
+use crate::audit::ChangeAuthor;
 use crate::broker::{Broker, expect_reply};
 use crate::messages::AccessChange;
 use crate::messages::Reply;
@@ -13,7 +13,7 @@ impl Broker {
     /// changes in `access.rs`.
     pub async fn alter_quotas(
         &self,
-        by: &Author,
+        by: &ChangeAuthor,
         changes: Vec<QuotaChange>,
         validate_only: bool,
     ) -> Result<Vec<Result<(), QuotaError>>, Refusal> {

@@ -1,10 +1,10 @@
 //! The memory of large responses without records, from when they are built until they are sent.
 
-use crate::reading::log_reads::{Reads, Reserved};
+use crate::reading::log_reads::{ReadLimits, ReservedMemory};
 
 /// A kind of request with a pool of its own, so that a client that does not read delays no other kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Lane {
+pub enum ResponsePool {
     /// Lists and descriptions, whose size follows from the broker's state.
     Reports,
     /// Metadata and OffsetFetch, which clients need in order to work.
@@ -13,28 +13,28 @@ pub enum Lane {
 }
 
 pub struct ResponseMemory {
-    reports: Reads,
-    lookups: Reads,
-    produce: Reads,
-    others: Reads,
+    reports: ReadLimits,
+    lookups: ReadLimits,
+    produce: ReadLimits,
+    others: ReadLimits,
     pool_bytes: usize,
 }
 
 impl ResponseMemory {
     pub fn of(answer_bytes: usize) -> Self {
         let pool_bytes = answer_bytes / 2;
-        let pool = || Reads::of(pool_bytes);
-        Self { reports: pool(), lookups: pool(), produce: Reads::of(usize::MAX), others: pool(), pool_bytes }
+        let pool = || ReadLimits::of(pool_bytes);
+        Self { reports: pool(), lookups: pool(), produce: ReadLimits::of(usize::MAX), others: pool(), pool_bytes }
     }
 
     /// Reserves `bytes`, but only a little more than half of the pool. A lane thus has one response of any size at a
     /// time, and a few slow readers of smaller ones do not hold it up.
-    pub async fn reserve(&self, lane: Lane, bytes: usize) -> Reserved {
+    pub async fn reserve(&self, lane: ResponsePool, bytes: usize) -> ReservedMemory {
         self.pool(lane).reserve_exact(self.counted(bytes)).await
     }
 
     /// Like [`reserve`](Self::reserve), but returns `None` instead of waiting.
-    pub fn try_reserve(&self, lane: Lane, bytes: usize) -> Option<Reserved> {
+    pub fn try_reserve(&self, lane: ResponsePool, bytes: usize) -> Option<ReservedMemory> {
         self.pool(lane).try_reserve_exact(self.counted(bytes))
     }
 
@@ -43,7 +43,7 @@ impl ResponseMemory {
     }
 
     /// Counts a response to Produce at once. If it waited, those pipelined after it would keep their memory meanwhile.
-    pub async fn count_produce(&self, bytes: usize) -> Reserved {
+    pub async fn count_produce(&self, bytes: usize) -> ReservedMemory {
         self.produce.reserve_exact(bytes).await
     }
 
@@ -53,20 +53,22 @@ impl ResponseMemory {
     }
 
     /// How many requests wait for memory in the lane.
-    pub fn waiting(&self, lane: Lane) -> usize {
+    pub fn waiting(&self, lane: ResponsePool) -> usize {
         self.pool(lane).waiting()
     }
 
     pub fn has_waiters(&self) -> bool {
-        [Lane::Reports, Lane::Lookups, Lane::Others].into_iter().any(|lane| self.waiting(lane) > 0)
+        [ResponsePool::Reports, ResponsePool::Lookups, ResponsePool::Others]
+            .into_iter()
+            .any(|lane| self.waiting(lane) > 0)
             || self.is_full_of_produce()
     }
 
-    fn pool(&self, lane: Lane) -> &Reads {
+    fn pool(&self, lane: ResponsePool) -> &ReadLimits {
         match lane {
-            Lane::Reports => &self.reports,
-            Lane::Lookups => &self.lookups,
-            Lane::Others => &self.others,
+            ResponsePool::Reports => &self.reports,
+            ResponsePool::Lookups => &self.lookups,
+            ResponsePool::Others => &self.others,
         }
     }
 }

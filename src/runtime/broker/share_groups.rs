@@ -3,14 +3,16 @@
 use std::sync::{Arc, Weak};
 
 use oncelog_engine::catalog::ConfigEntry;
-use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
-use oncelog_engine::coordinator::share_groups::{Placement, ShareProgress};
+use oncelog_engine::coordinator::share_fetches::{BegunShareFetch, SessionRequest};
+use oncelog_engine::coordinator::share_groups::{ShareProgress, WindowPlacement};
 use oncelog_engine::group::consumer::HeartbeatReply;
 use oncelog_engine::group::epochs::HeartbeatError;
-use oncelog_engine::group::share::{Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket};
+use oncelog_engine::group::share::{
+    AcquireAllowance, AcquiredRange, SessionView, ShareFetchTicket, ShareGroup, ShareHeartbeat, ShareOffer,
+};
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal};
 
-use crate::audit::Author;
+use crate::audit::ChangeAuthor;
 use crate::broker::{Broker, expect_reply};
 use crate::messages::{Command, CoordinatorMessage, Reply, ShareCommand, ShareDetails, ShareReply, StateQuery};
 use crate::scheduler::router::Router;
@@ -46,27 +48,31 @@ impl Broker {
     }
 
     /// Updates the session and stores the acknowledgments.
-    pub async fn begin_share_request(&self, request: SessionRequest) -> Result<Begun, Refusal> {
+    pub async fn begin_share_request(&self, request: SessionRequest) -> Result<BegunShareFetch, Refusal> {
         expect_reply!(ShareReply::Begun, self.ask(ShareCommand::Begin(request)).await?)
     }
 
     /// Returns the session's view after applying the placements.
-    pub async fn share_view(&self, ticket: Ticket, placements: Vec<Placement>) -> Result<SessionView, Refusal> {
+    pub async fn share_view(
+        &self,
+        ticket: ShareFetchTicket,
+        placements: Vec<WindowPlacement>,
+    ) -> Result<SessionView, Refusal> {
         expect_reply!(ShareReply::View, self.ask(ShareCommand::Look { ticket, placements }).await?)
     }
 
     /// Resolves when records may have become available that `seen` does not show. New records in a log do not count.
-    pub async fn share_view_changed(&self, ticket: Ticket, seen: Arc<SessionView>) -> Result<(), Refusal> {
+    pub async fn share_view_changed(&self, ticket: ShareFetchTicket, seen: Arc<SessionView>) -> Result<(), Refusal> {
         self.command(ShareCommand::Wait { ticket, seen }).await.map(drop)
     }
 
     /// Locks records for the session's member, with a result for each offer.
     pub async fn acquire(
         &self,
-        ticket: Ticket,
-        offers: Vec<(PartitionId, Offer)>,
-        allowance: Allowance,
-    ) -> Result<Vec<Vec<Acquired>>, Refusal> {
+        ticket: ShareFetchTicket,
+        offers: Vec<(PartitionId, ShareOffer)>,
+        allowance: AcquireAllowance,
+    ) -> Result<Vec<Vec<AcquiredRange>>, Refusal> {
         expect_reply!(ShareReply::Acquired, self.ask(ShareCommand::Acquire { ticket, offers, allowance }).await?)
     }
 
@@ -87,7 +93,7 @@ impl Broker {
     /// AlterShareGroupOffsets.
     pub async fn set_start_offsets(
         &self,
-        by: &Author,
+        by: &ChangeAuthor,
         id: GroupId,
         starts: Vec<(PartitionId, Offset)>,
     ) -> Result<(), Refusal> {
@@ -95,7 +101,12 @@ impl Broker {
     }
 
     /// DeleteShareGroupOffsets.
-    pub async fn delete_start_offsets(&self, by: &Author, id: GroupId, parts: Vec<PartitionId>) -> Result<(), Refusal> {
+    pub async fn delete_start_offsets(
+        &self,
+        by: &ChangeAuthor,
+        id: GroupId,
+        parts: Vec<PartitionId>,
+    ) -> Result<(), Refusal> {
         self.request(Command::Share(Box::new(ShareCommand::DeleteStarts(id, parts))).by(Some(by))).await.map(drop)
     }
 

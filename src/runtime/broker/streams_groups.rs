@@ -5,11 +5,11 @@ use std::sync::Arc;
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::group::epochs::HeartbeatError;
 use oncelog_engine::group::streams::{
-    Creation, CreationFailure, StreamsGroup, StreamsOutcome, StreamsReply, StreamsRequest,
+    CreationFailure, StreamsGroup, StreamsOutcome, StreamsReply, StreamsRequest, TopicCreation,
 };
 use oncelog_engine::{GroupId, Refusal};
 
-use crate::audit::Author;
+use crate::audit::ChangeAuthor;
 use crate::broker::{Broker, expect_reply};
 use crate::messages::{Command, Reply, StateQuery};
 
@@ -19,7 +19,7 @@ impl Broker {
         &self,
         group: GroupId,
         request: StreamsRequest,
-        by: &Author,
+        by: &ChangeAuthor,
         may_create: impl Fn(&str) -> bool,
     ) -> Result<StreamsReply, HeartbeatError> {
         let mut request = Arc::new(request);
@@ -33,7 +33,7 @@ impl Broker {
                     let failure = self.create_internal_topics(topics, by, &may_create).await?;
                     // The first attempt may have had only the topic that failed before, so a success earns a second.
                     if failure.is_some() || has_tried {
-                        Arc::make_mut(&mut request).creation = Creation::Tried(failure);
+                        Arc::make_mut(&mut request).creation = TopicCreation::Tried(failure);
                     }
                     has_tried = true;
                 }
@@ -45,7 +45,7 @@ impl Broker {
     async fn create_internal_topics(
         &self,
         topics: Vec<CreateTopic>,
-        by: &Author,
+        by: &ChangeAuthor,
         may_create: &impl Fn(&str) -> bool,
     ) -> Result<Option<CreationFailure>, Refusal> {
         if let Some(denied) = topics.iter().find(|topic| !may_create(&topic.name)) {

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use oncelog_cluster::Writer;
-use oncelog_cluster::members::Description;
+use oncelog_cluster::LeaderWriter;
+use oncelog_cluster::members::BrokerDescription;
 use oncelog_engine::known_bugs::{Bug, is_in};
 
 #[derive(Default)]
@@ -24,7 +24,7 @@ pub(crate) struct AppliedRules {
 impl AppliedRules {
     /// Chooses the next frame to come into force. Call this before reading the roster: a member that joins after that
     /// read applies the frame before it gets a lease, so the leader need not wait for that member.
-    pub(crate) fn begin(&self, writer: &Writer) {
+    pub(crate) fn begin(&self, writer: &LeaderWriter) {
         let frame = writer.rules_frame();
         let mut next = self.next.lock();
         if next.is_none() && !self.are_rules_in_force(frame) && writer.position() > frame {
@@ -32,10 +32,10 @@ impl AppliedRules {
         }
     }
 
-    pub(crate) fn check(&self, writer: &Writer, members: &[Description]) {
+    pub(crate) fn check(&self, writer: &LeaderWriter, members: &[BrokerDescription]) {
         let now = writer.replicated_state().now();
         let own = writer.replicated_state().writer_id();
-        let is_harmless = |member: &Description, (frame, since_mono_ms): (i64, i64)| {
+        let is_harmless = |member: &BrokerDescription, (frame, since_mono_ms): (i64, i64)| {
             let lease_ms =
                 member.contact.as_ref().filter(|_| !is_in(Bug::SilentMemberNotAwaited)).map(|it| it.lease_ms);
             member.writer == own

@@ -6,11 +6,11 @@
 
 use std::sync::Arc;
 
-use oncelog_cluster::{HeartbeatWriter, Pace};
+use oncelog_cluster::{HeartbeatWriter, LeaderPace};
 use oncelog_store::StoreError;
 
 use super::bucket_watch::{BucketLoss, BucketOutage, has_successor};
-use super::{Leadership, Standing};
+use super::{CacheWarmth, Leadership};
 
 const POLL_MS: u64 = 50;
 const RETRY_MS: u64 = 1_000;
@@ -22,7 +22,7 @@ pub struct BucketHeartbeat {
 }
 
 impl BucketHeartbeat {
-    pub fn new(leadership: Arc<Leadership>, pace: Pace) -> Self {
+    pub fn new(leadership: Arc<Leadership>, pace: LeaderPace) -> Self {
         Self { leadership, heartbeat_writer: HeartbeatWriter::new(pace), outage: BucketOutage::default() }
     }
 
@@ -34,7 +34,7 @@ impl BucketHeartbeat {
         if writer.replicated_state().counts().last_checkpoint.is_none() {
             return POLL_MS;
         }
-        let had_successor = has_successor(&self.leadership.membership.view(), Standing::Warm);
+        let had_successor = has_successor(&self.leadership.membership.view(), CacheWarmth::Warm);
         let signed = match writer.uncompared_evidence() {
             // The error is an outage of the database or a halted cluster. Other threads report both.
             Ok(Some(evidence)) if writer.halt_if_behind(&evidence).is_err() => return RETRY_MS,

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 use oncelog_cluster::ReplicatedState;
 
-use super::{BucketAccess, Description, KnownMembers, Membership, Standing};
+use super::{BrokerDescription, BucketAccess, CacheWarmth, ClusterMembership, KnownMembers};
 
 const POLL_MS: u64 = 100;
 const PROBE_MS: u64 = 1_000;
@@ -26,9 +26,9 @@ pub(super) enum BucketLoss {
     Alone,
 }
 
-/// Whether a follower can write to the bucket and has at least the `Standing` `least`.
-pub(super) fn has_successor(view: &KnownMembers, least: Standing) -> bool {
-    let is_able = |it: &Description| it.condition.standing >= least && it.condition.bucket == BucketAccess::Works;
+/// Whether a follower can write to the bucket and has at least the `CacheWarmth` `least`.
+pub(super) fn has_successor(view: &KnownMembers, least: CacheWarmth) -> bool {
+    let is_able = |it: &BrokerDescription| it.condition.standing >= least && it.condition.bucket == BucketAccess::Works;
     view.followers().any(|(member, _)| is_able(member))
 }
 
@@ -54,11 +54,11 @@ impl BucketOutage {
 /// Tests a follower's access to the bucket while the leader's access fails.
 pub struct BucketProbe {
     replicated_state: Arc<ReplicatedState>,
-    membership: Arc<Membership>,
+    membership: Arc<ClusterMembership>,
 }
 
 impl BucketProbe {
-    pub fn new(replicated_state: Arc<ReplicatedState>, membership: Arc<Membership>) -> Self {
+    pub fn new(replicated_state: Arc<ReplicatedState>, membership: Arc<ClusterMembership>) -> Self {
         Self { replicated_state, membership }
     }
 

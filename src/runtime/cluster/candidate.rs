@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use oncelog_cluster::backend::{MEMBER_MS, Position, Unavailable};
-use oncelog_cluster::members::{Condition, Standing};
-use oncelog_cluster::{Behind, Claimed, DEPOSED, Follower, Writer};
+use oncelog_cluster::backend::{FramePosition, MEMBER_MS, Unavailable};
+use oncelog_cluster::members::{CacheWarmth, MemberCondition};
+use oncelog_cluster::{ClaimResult, DEPOSED, DatabaseBehind, JournalFollower, LeaderWriter};
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_engine::known_bugs::{Bug, is_in};
@@ -15,7 +15,10 @@ use oncelog_store::StoreError;
 use super::election_check::{ElectionCheck, ReadEvidence};
 use super::election_order::{First, who_claims_first};
 use super::eligibility::assess;
-use super::{KnownMembers, Lead, LogFollower, Membership, Opened, Opening, Served, announce_ms, report};
+use super::{
+    ClusterMembership, CurrentLeader, KnownMembers, LogFollower, LogOpening, OpenedLog, ServedReads, announce_ms,
+    report,
+};
 
 const BUSY_POLL_MS: u64 = 2;
 /// The pause between two polls of the journal while consumers fetch from this follower.
@@ -29,12 +32,12 @@ const OUTAGE_LEASES: i64 = 2;
 const HEAD_START_MS: i64 = 250;
 const FOLLOWING: &str = "following another broker";
 
-pub struct Candidate {
-    follower: Box<Follower>,
+pub struct LeaderCandidate {
+    follower: Box<JournalFollower>,
     logs: LogFollower,
     /// The jobs of opening logs that `exchange_logs` has not handed out yet.
-    openings: Vec<Opening>,
-    membership: Arc<Membership>,
+    openings: Vec<LogOpening>,
+    membership: Arc<ClusterMembership>,
     config: Arc<Config>,
     lease_ms: i64,
     /// When this follower may claim the lead, if the leader appends no frame until then.
@@ -55,7 +58,7 @@ pub struct Candidate {
     obstacle: Option<Obstacle>,
     election_check: ElectionCheck,
     /// The last frame that this follower had read before its claim.
-    predecessor: Position,
+    predecessor: FramePosition,
 }
 
 /// A pending renewal of the lease. Once the follower has read frame `last`, it counts as up to date until
@@ -85,16 +88,16 @@ enum Obstacle {
     Held(String),
 }
 
-pub enum Candidacy {
+pub enum CandidacyStep {
     /// The broker is still a follower. Call `step` again after this many milliseconds.
-    Follows(Box<Candidate>, u64),
-    Leads(Arc<Writer>),
+    Follows(Box<LeaderCandidate>, u64),
+    Leads(Arc<LeaderWriter>),
 }
 
-impl Candidate {
+impl LeaderCandidate {
     pub fn new(
-        follower: Follower,
-        membership: Arc<Membership>,
+        follower: JournalFollower,
+        membership: Arc<ClusterMembership>,
         config: Arc<Config>,
         metrics: Arc<Metrics>,
     ) -> Box<Self> {
@@ -120,7 +123,7 @@ impl Candidate {
             activity: Activity::Reading,
             obstacle: None,
             election_check,
-            predecessor: Position::default(),
+            predecessor: FramePosition::default(),
         })
     }
 
@@ -139,8 +142,8 @@ impl Candidate {
         }
     }
 
-    /// Takes the results of finished `Opening` jobs, and returns the new jobs for the caller to run.
-    pub fn exchange_logs(&mut self, opened: impl Iterator<Item = Opened>) -> Vec<Opening> {
+    /// Takes the results of finished `LogOpening` jobs, and returns the new jobs for the caller to run.
+    pub fn exchange_logs(&mut self, opened: impl Iterator<Item = OpenedLog>) -> Vec<LogOpening> {
         opened.for_each(|opened| self.logs.finish(opened, self.follower.replicated_state().now()));
         std::mem::take(&mut self.openings)
     }
@@ -158,29 +161,29 @@ impl Candidate {
     }
 
     /// Polls the journal, and claims the lead if a claim is due. After an error the process must restart.
-    pub fn step(mut self: Box<Self>, now: Now) -> Result<Candidacy, StoreError> {
+    pub fn step(mut self: Box<Self>, now: Now) -> Result<CandidacyStep, StoreError> {
         self.allow_for_stall(now);
         match self.follow(now) {
-            Ok(Some(pause_ms)) => return Ok(Candidacy::Follows(self, pause_ms)),
+            Ok(Some(pause_ms)) => return Ok(CandidacyStep::Follows(self, pause_ms)),
             Ok(None) => {}
             Err(StoreError::Busy(why)) => return Ok(self.retry(why, now)),
             Err(error) => return Err(error),
         }
         let why;
         (self.follower, why) = match self.follower.claim()? {
-            Claimed::NotYet(follower, why) => (follower, why),
-            Claimed::Won(writer) => {
+            ClaimResult::NotYet(follower, why) => (follower, why),
+            ClaimResult::Won(writer) => {
                 self.election_check.conclude(&writer)?;
                 writer.note_predecessor(self.predecessor)?;
                 self.metrics.claimed();
-                self.membership.set_lead(Lead::Recovering);
-                return Ok(Candidacy::Leads(writer));
+                self.membership.set_lead(CurrentLeader::Recovering);
+                return Ok(CandidacyStep::Leads(writer));
             }
         };
         self.claim_mono_ms = now.mono_ms + self.lease_ms;
         Ok(match why {
             Some(why) => self.retry(why.to_string(), now),
-            None => Candidacy::Follows(self, 0),
+            None => CandidacyStep::Follows(self, 0),
         })
     }
 
@@ -197,14 +200,14 @@ impl Candidate {
         }
     }
 
-    fn retry(mut self: Box<Self>, why: String, now: Now) -> Candidacy {
+    fn retry(mut self: Box<Self>, why: String, now: Now) -> CandidacyStep {
         self.claim_mono_ms = now.mono_ms + (1 + OUTAGE_LEASES) * self.lease_ms;
         self.activity = Activity::Retrying(why);
         self.obstacle = None;
         self.renewal = None;
         self.election_check.end_watch();
         self.announce_mono_ms = now.mono_ms;
-        Candidacy::Follows(self, RETRY_MS)
+        CandidacyStep::Follows(self, RETRY_MS)
     }
 
     /// Applies new frames. Returns the pause in milliseconds before the next `step`, or `None` if a claim is due.
@@ -220,7 +223,11 @@ impl Candidate {
         // New ACLs or credentials are announced at once, because the leader waits until every follower has applied
         // them.
         let has_new_rules = self.follower.new_rules()?.map(|rules| self.membership.set_rules(rules)).is_some();
-        let lead = if self.follower.is_vacant() { Lead::Vacant } else { Lead::Other(self.follower.last_read().writer) };
+        let lead = if self.follower.is_vacant() {
+            CurrentLeader::Vacant
+        } else {
+            CurrentLeader::Other(self.follower.last_read().writer)
+        };
         let has_news = self.membership.set_lead(lead) | has_new_rules | self.renew();
         if has_news || polled.frames == 0 && self.is_due(now) || now.mono_ms >= self.announce_mono_ms {
             self.announce(now)?;
@@ -246,7 +253,7 @@ impl Candidate {
     fn is_held(&mut self, now: Now) -> Result<bool, StoreError> {
         let why = self.election_check.check(&mut self.follower, now)?;
         let behind = self.election_check.behind();
-        self.metrics.set_database_behind(behind.is_some(), behind.and_then(Behind::rescue));
+        self.metrics.set_database_behind(behind.is_some(), behind.and_then(DatabaseBehind::rescue));
         self.obstacle = why.map(Obstacle::Held);
         Ok(self.obstacle.is_some())
     }
@@ -288,7 +295,7 @@ impl Candidate {
     /// Returns how long this follower delays its claim, so that a better follower can claim first.
     fn deference_ms(&self, view: &KnownMembers) -> i64 {
         let resigned = self.follower.is_vacant().then(|| self.follower.last_read().writer);
-        let standing = if self.membership.can_lead_at_once() { Standing::Warm } else { Standing::Cold };
+        let standing = if self.membership.can_lead_at_once() { CacheWarmth::Warm } else { CacheWarmth::Cold };
         let replicated_state = self.follower.replicated_state();
         match who_claims_first(view, replicated_state.node_id(), replicated_state.writer_id(), standing, resigned) {
             First::This => 0,
@@ -298,7 +305,7 @@ impl Candidate {
     }
 
     /// Renews the lease if the follower has caught up, and opens the client ports once the follower may serve. Returns
-    /// whether the follower's `Condition` has changed enough to need an announcement.
+    /// whether the follower's `MemberCondition` has changed enough to need an announcement.
     fn renew(&mut self) -> bool {
         let read = self.follower.last_read().number;
         if let Some(renewal) = self.renewal.take_if(|it| it.last <= read || is_in(Bug::LeaseRenewedWhileBehind)) {
@@ -321,10 +328,10 @@ impl Candidate {
         own.is_some_and(|own| is_news(&own.condition, &self.condition()))
     }
 
-    fn condition(&self) -> Condition {
+    fn condition(&self) -> MemberCondition {
         let standing = self.membership.standing();
         let is_isolated = self.membership.isolation().is_some();
-        Condition {
+        MemberCondition {
             standing,
             is_isolated,
             lag_ms: self.lag_ms(),
@@ -385,10 +392,11 @@ impl Candidate {
     }
 }
 
-/// Whether the `Condition` has changed enough to be announced at once. The lag and the counters are ignored, because
+/// Whether the `MemberCondition` has changed enough to be announced at once. The lag and the counters are ignored, because
 /// they change all the time.
-fn is_news(announced: &Condition, current: &Condition) -> bool {
-    let has_readers = |condition: &Condition| condition.served.map(|Served { partitions, .. }| partitions > 0);
+fn is_news(announced: &MemberCondition, current: &MemberCondition) -> bool {
+    let has_readers =
+        |condition: &MemberCondition| condition.served.map(|ServedReads { partitions, .. }| partitions > 0);
     announced.standing != current.standing
         || announced.is_isolated != current.is_isolated
         || announced.eligibility != current.eligibility

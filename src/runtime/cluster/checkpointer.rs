@@ -1,18 +1,18 @@
 //! Takes the leader's checkpoints when they are due, and trims the journal after each. Between checkpoints it runs
-//! purges and the garbage collection of the bucket. Once a day an `Inventory` follows the garbage collection, and looks
+//! purges and the garbage collection of the bucket. Once a day an `ObjectInventory` follows the garbage collection, and looks
 //! for missing objects.
 
 use std::sync::Arc;
 
-use oncelog_cluster::backend::Position;
-use oncelog_cluster::{Checkpoint, Collection, Finished, Inventory};
+use oncelog_cluster::backend::FramePosition;
+use oncelog_cluster::{CheckpointRun, FinishedCheckpoint, GarbageCollection, ObjectInventory};
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
-use oncelog_store::error::Damage;
+use oncelog_store::error::DataDamage;
 
 use super::purger::Purger;
-use super::{Leadership, Upkeep};
+use super::{JournalUpkeep, Leadership};
 
 /// A checkpoint is due early when the journal has grown by its size limit divided by this number. That growth is capped
 /// at [`MAX_INTERVAL_BYTES`]. The database keeps the frames of two or three checkpoint intervals, and of a fourth during a
@@ -45,13 +45,13 @@ const REPORTED_TRIMS: u32 = 3;
 const TABLE_IN_USE: &str = "another session holds a table of the journal: exclude the schema oncelog from pg_dump";
 
 #[derive(Debug, Clone, Copy)]
-pub struct Schedule {
+pub struct CheckpointSchedule {
     pub interval_ms: i64,
     pub journal_bytes: u64,
     pub history_ms: i64,
 }
 
-impl Schedule {
+impl CheckpointSchedule {
     pub fn erasure_deadline_ms(self) -> i64 {
         2 * self.history_ms + DEADLINE_INTERVALS * self.interval_ms
     }
@@ -59,19 +59,19 @@ impl Schedule {
 
 pub struct Checkpointer {
     leadership: Arc<Leadership>,
-    schedule: Schedule,
+    schedule: CheckpointSchedule,
     metrics: Arc<Metrics>,
-    running: Option<Checkpoint>,
-    /// When the last checkpoint began, and the `Writer`'s counts of appended bytes and of changes at that time.
+    running: Option<CheckpointRun>,
+    /// When the last checkpoint began, and the `LeaderWriter`'s counts of appended bytes and of changes at that time.
     last_cut: (i64, u64, Option<u64>),
     unchanged: u32,
-    untrimmed: Option<Position>,
+    untrimmed: Option<FramePosition>,
     trim_mono_ms: i64,
     failed_trims: u32,
     /// How many more trims must succeed to remove the frames that failed trims have left in the journal.
     owed_trims: u32,
-    uncollected: Option<Finished>,
-    collecting: Option<Collection>,
+    uncollected: Option<FinishedCheckpoint>,
+    collecting: Option<GarbageCollection>,
     collect_mono_ms: i64,
     purger: Purger,
     /// When the oldest deleted bytes that may still be in the bucket were deleted, according to the last garbage
@@ -79,7 +79,7 @@ pub struct Checkpointer {
     erasing_since_mono_ms: i64,
     /// The search for missing objects. It is created when a garbage collection begins, and runs when that collection
     /// has ended.
-    inventory: Option<Inventory>,
+    inventory: Option<ObjectInventory>,
     inventory_mono_ms: i64,
     listed_unreadable: Vec<String>,
     check_mono_ms: i64,
@@ -89,7 +89,7 @@ pub struct Checkpointer {
 impl Checkpointer {
     /// The first checkpoint is scheduled from the age of the last one, even if an earlier leader took that one.
     /// Otherwise frequent take-overs could postpone checkpoints for ever.
-    pub fn new(leadership: Arc<Leadership>, schedule: Schedule, metrics: Arc<Metrics>, now: Now) -> Self {
+    pub fn new(leadership: Arc<Leadership>, schedule: CheckpointSchedule, metrics: Arc<Metrics>, now: Now) -> Self {
         let last = leadership.writer.replicated_state().counts().last_checkpoint;
         let age_ms = last.map_or(IDLE_MS, |last| now.wall_ms.saturating_sub(last.wall_ms).clamp(0, IDLE_MS));
         Self {
@@ -124,10 +124,10 @@ impl Checkpointer {
             Err(
                 StoreError::Busy(why)
                 | StoreError::Full(why)
-                | StoreError::Damaged(Damage { why, .. })
+                | StoreError::Damaged(DataDamage { why, .. })
                 | StoreError::NewerFormat(why),
             ) => {
-                self.leadership.set_problem(Upkeep::Checkpoint, Some(why));
+                self.leadership.set_problem(JournalUpkeep::Checkpoint, Some(why));
                 Ok(RETRY_MS)
             }
             stepped => stepped,
@@ -146,12 +146,12 @@ impl Checkpointer {
         Ok(())
     }
 
-    fn begin(&self) -> Result<Checkpoint, StoreError> {
+    fn begin(&self) -> Result<CheckpointRun, StoreError> {
         let writer = &self.leadership.writer;
         if let Some(evidence) = writer.uncompared_evidence()? {
             writer.halt_if_behind(&evidence)?;
         }
-        Checkpoint::begin(writer)
+        CheckpointRun::begin(writer)
     }
 
     /// Returns whether the bucket lacks the last checkpoint. The bucket is asked if a check is due, or if the last
@@ -198,7 +198,7 @@ impl Checkpointer {
         if let Some(running) = &mut self.running {
             let Some(finished) = running.step(writer)? else { return Ok(0) };
             tracing::debug!(position = finished.at.number, bytes = finished.live_bytes, "checkpoint taken");
-            self.leadership.set_problem(Upkeep::Checkpoint, None);
+            self.leadership.set_problem(JournalUpkeep::Checkpoint, None);
             self.metrics.set_bucket_live_bytes(finished.live_bytes);
             self.running = None;
             self.purger.note_checkpoint();
@@ -240,7 +240,7 @@ impl Checkpointer {
         let is_trimmed = trimmed == Ok(true);
         self.failed_trims = if is_trimmed { 0 } else { self.failed_trims.saturating_add(1) };
         let why = || trimmed.err().map_or_else(|| TABLE_IN_USE.to_owned(), |error| error.why);
-        self.leadership.set_problem(Upkeep::Trim, (self.failed_trims >= REPORTED_TRIMS).then(why));
+        self.leadership.set_problem(JournalUpkeep::Trim, (self.failed_trims >= REPORTED_TRIMS).then(why));
         if self.untrimmed.take_if(|_| is_trimmed).is_some() {
             self.owed_trims = self.owed_trims.saturating_sub(1);
         } else if self.failed_trims >= REPORTED_TRIMS {
@@ -258,10 +258,10 @@ impl Checkpointer {
             |error: &StoreError| tracing::warn!(%error, "unused objects stay in the bucket until a later checkpoint");
         if let Some(finished) = self.uncollected.take_if(|_| !self.purger.is_reading_pages()) {
             self.collect_mono_ms = now.mono_ms + COLLECT_MS.min(self.schedule.history_ms / 10);
-            self.collecting = Collection::begin(writer, &finished).inspect_err(warn).into_iter().next();
+            self.collecting = GarbageCollection::begin(writer, &finished).inspect_err(warn).into_iter().next();
             if now.mono_ms >= self.inventory_mono_ms {
                 self.inventory_mono_ms = now.mono_ms + INVENTORY_MS;
-                self.inventory = Some(Inventory::begin(writer.replicated_state()));
+                self.inventory = Some(ObjectInventory::begin(writer.replicated_state()));
             }
         }
         let Some(collection) = &mut self.collecting else { return self.count_objects() };
@@ -292,7 +292,7 @@ impl Checkpointer {
         self.count_objects()
     }
 
-    /// Runs a few steps of the `Inventory` if one is running, and returns the pause in milliseconds before the next
+    /// Runs a few steps of the `ObjectInventory` if one is running, and returns the pause in milliseconds before the next
     /// call.
     fn count_objects(&mut self) -> u64 {
         let Some(inventory) = &mut self.inventory else { return POLL_MS };
@@ -314,7 +314,7 @@ impl Checkpointer {
     fn is_due(&self, now: Now) -> bool {
         let writer = &self.leadership.writer;
         let (cut_mono_ms, appended, changes) = self.last_cut;
-        let Schedule { interval_ms, journal_bytes, history_ms } = self.schedule;
+        let CheckpointSchedule { interval_ms, journal_bytes, history_ms } = self.schedule;
         let interval_ms = match self.unchanged >= IDLE_CHECKPOINTS && changes == Some(writer.changes()) {
             _ if writer.journal_bytes() > journal_bytes / 2 || writer.replicated_state().is_cache_full() => {
                 interval_ms.min(URGENT_MS)

@@ -3,12 +3,15 @@
 //!
 //! If the leader dies together with its database server, the bucket does not know of the last seconds of commits. The
 //! only hint is then a new PostgreSQL timeline, which shows that a standby was promoted, and that standby may have
-//! lagged. This case is a [`Doubt`], unless the last leader has resigned or is still alive.
+//! lagged. This case is a [`TakeoverDoubt`], unless the last leader has resigned or is still alive.
 
 use std::sync::Arc;
 
-use oncelog_cluster::backend::Timeline;
-use oncelog_cluster::{Behind, ClusterDisk, Doubt, Evidence, Follower, HeartbeatObject, ReplicatedState, Writer};
+use oncelog_cluster::backend::DatabaseTimeline;
+use oncelog_cluster::{
+    ClusterDisk, DatabaseBehind, HeartbeatObject, JournalEvidence, JournalFollower, LeaderWriter, ReplicatedState,
+    TakeoverDoubt,
+};
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_engine::Now;
 use oncelog_engine::known_bugs::{Bug, is_in};
@@ -27,12 +30,12 @@ const REPLACED_WHILE_VACANT: &str =
 const IF_A_COPY: &str = "If it is a copy that lacks the commits of a later leader, stop the brokers and run \
                          `oncelog cluster restore --gap OFFSETS`";
 
-/// Reads the bucket's `Evidence` of confirmed frames, or returns `None` if the bucket fails or is too slow. The claim
+/// Reads the bucket's `JournalEvidence` of confirmed frames, or returns `None` if the bucket fails or is too slow. The claim
 /// then goes ahead, and the new leader compares the bucket with the journal later.
-pub type ReadEvidence = Box<dyn Fn(&Arc<ReplicatedState>) -> Option<Evidence> + Send>;
+pub type ReadEvidence = Box<dyn Fn(&Arc<ReplicatedState>) -> Option<JournalEvidence> + Send>;
 
 /// The default [`ReadEvidence`], which has no timeout.
-pub fn read_evidence(replicated_state: &Arc<ReplicatedState>) -> Option<Evidence> {
+pub fn read_evidence(replicated_state: &Arc<ReplicatedState>) -> Option<JournalEvidence> {
     let failed = |error: &StoreError| tracing::debug!(%error, "the bucket is compared with the database later");
     replicated_state.read_evidence().inspect_err(failed).into_iter().next()
 }
@@ -42,10 +45,10 @@ pub(super) struct ElectionCheck {
     fence_in_doubt: bool,
     replication: DatabaseReplication,
     /// The database's PostgreSQL timeline, as read with the last roster.
-    pub(super) timeline: Timeline,
-    /// The last `Evidence` that was read from the bucket. It stays valid while the bucket does not respond.
-    evidence: Evidence,
-    behind: Option<Behind>,
+    pub(super) timeline: DatabaseTimeline,
+    /// The last `JournalEvidence` that was read from the bucket. It stays valid while the bucket does not respond.
+    evidence: JournalEvidence,
+    behind: Option<DatabaseBehind>,
     finding: Finding,
     watch: Option<Watch>,
     look_mono_ms: i64,
@@ -61,7 +64,7 @@ enum Finding {
     /// could also be an old copy that lacks a later leader's commits, if the bucket lacks that leader's heartbeat
     /// objects too.
     ReplacedWhileVacant,
-    Doubt(Doubt),
+    Doubt(TakeoverDoubt),
 }
 
 /// A wait for a heartbeat object that is newer than `sign`, which would show that the last leader is still alive.
@@ -77,8 +80,8 @@ impl ElectionCheck {
             read: Box::new(read_evidence),
             fence_in_doubt: settings.fence_in_doubt,
             replication: settings.database_replication,
-            timeline: Timeline::default(),
-            evidence: Evidence::default(),
+            timeline: DatabaseTimeline::default(),
+            evidence: JournalEvidence::default(),
             behind: None,
             finding: Finding::Nothing,
             watch: None,
@@ -87,7 +90,7 @@ impl ElectionCheck {
     }
 
     /// Returns how the journal lags the bucket, if the last `check` has found that it does.
-    pub(super) fn behind(&self) -> Option<Behind> {
+    pub(super) fn behind(&self) -> Option<DatabaseBehind> {
         self.behind
     }
 
@@ -98,12 +101,12 @@ impl ElectionCheck {
     }
 
     /// Returns the reason why the follower must not claim the lead now, or `None` if it may claim.
-    pub(super) fn check(&mut self, follower: &mut Follower, now: Now) -> Result<Option<String>, StoreError> {
+    pub(super) fn check(&mut self, follower: &mut JournalFollower, now: Now) -> Result<Option<String>, StoreError> {
         let is_held = self.behind.is_some() || self.watch.is_some_and(|watch| now.mono_ms < watch.until_mono_ms);
         let mut is_fresh = false;
         if !is_held || now.mono_ms >= self.look_mono_ms {
             self.look_mono_ms = now.mono_ms + LOOK_MS;
-            let hides_loss = |evidence: &Evidence| {
+            let hides_loss = |evidence: &JournalEvidence| {
                 self.behind.is_some() && self.evidence.sign().is_some() && evidence.has_unread_sign()
             };
             if let Some(evidence) = (self.read)(follower.replicated_state()).filter(|evidence| !hides_loss(evidence)) {
@@ -138,7 +141,7 @@ impl ElectionCheck {
                 return Ok(None);
             }
         } else if self.fences(follower) && is_fresh {
-            // Wait for a heartbeat object only if a `Doubt` would fence the clients. Avoiding a mere warning is not
+            // Wait for a heartbeat object only if a `TakeoverDoubt` would fence the clients. Avoiding a mere warning is not
             // worth a slower failover.
             self.watch =
                 sign.map(|sign| Watch { sign, until_mono_ms: now.mono_ms + sign.pace.period_ms() + LATE_SIGN_MS });
@@ -150,14 +153,16 @@ impl ElectionCheck {
         let since_wall_ms = sign.map_or(checkpoint_wall_ms, |sign| sign.wall_ms);
         // An unreadable heartbeat object might prove that commits were lost, so the clients are fenced in that case
         // too.
-        self.finding =
-            Finding::Doubt(Doubt { since_wall_ms, fences: self.fences(follower) || self.evidence.has_unread_sign() });
+        self.finding = Finding::Doubt(TakeoverDoubt {
+            since_wall_ms,
+            fences: self.fences(follower) || self.evidence.has_unread_sign(),
+        });
         Ok(None)
     }
 
-    /// Whether a `Doubt` fences all clients. By default it does not if the database's replication is synchronous,
+    /// Whether a `TakeoverDoubt` fences all clients. By default it does not if the database's replication is synchronous,
     /// because no commit is lost then, and fencing would abort the applications' prepared transactions.
-    fn fences(&self, follower: &Follower) -> bool {
+    fn fences(&self, follower: &JournalFollower) -> bool {
         let may_have_lagged = match self.replication {
             DatabaseReplication::None => true,
             DatabaseReplication::Standby => follower.notes_no_standby(),
@@ -167,7 +172,7 @@ impl ElectionCheck {
     }
 
     /// Logs and stores the `Finding` of the last `check`. Call this after the claim has succeeded.
-    pub(super) fn conclude(&self, writer: &Arc<Writer>) -> Result<(), StoreError> {
+    pub(super) fn conclude(&self, writer: &Arc<LeaderWriter>) -> Result<(), StoreError> {
         if let Finding::Moved = self.finding {
             tracing::info!(
                 timeline = self.timeline.number,

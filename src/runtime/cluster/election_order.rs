@@ -1,7 +1,7 @@
 //! Decides which follower claims the lead first. All followers compare the same rows of the roster, so no two wait for
 //! each other.
 
-use oncelog_cluster::members::{Condition, Standing};
+use oncelog_cluster::members::{CacheWarmth, MemberCondition};
 
 use super::KnownMembers;
 
@@ -24,21 +24,21 @@ pub(super) fn who_claims_first(
     view: &KnownMembers,
     node: i32,
     writer: i64,
-    standing: Standing,
+    standing: CacheWarmth,
     resigned: Option<i64>,
 ) -> First {
     let row_of = |writer: i64| view.members.iter().find(|it| it.writer == writer);
     let named = resigned.and_then(row_of).and_then(|leader| leader.condition.successor);
-    let warm = || view.followers().map(|(it, _)| it.condition).filter(|it| it.standing == Standing::Warm);
-    let is_far = |it: &Condition| {
+    let warm = || view.followers().map(|(it, _)| it.condition).filter(|it| it.standing == CacheWarmth::Warm);
+    let is_far = |it: &MemberCondition| {
         warm().any(|other| other.round_trip_us.zip(it.round_trip_us).is_some_and(|(us, own)| us + NEARER_US < own))
     };
     let is_outdone =
-        |own: &Condition| is_far(own) || warm().any(|other| other.joined_at > own.joined_at && !is_far(&other));
+        |own: &MemberCondition| is_far(own) || warm().any(|other| other.joined_at > own.joined_at && !is_far(&other));
     match named {
         Some(named) if named == node => First::This,
         Some(_) => First::NamedOrWarm,
-        None if standing != Standing::Warm => warm().next().map_or(First::This, |_| First::NamedOrWarm),
+        None if standing != CacheWarmth::Warm => warm().next().map_or(First::This, |_| First::NamedOrWarm),
         None if row_of(writer).is_some_and(|own| is_outdone(&own.condition)) => First::Better,
         None => First::This,
     }
@@ -46,15 +46,15 @@ pub(super) fn who_claims_first(
 
 #[cfg(test)]
 mod tests {
-    use oncelog_cluster::members::Standing::{Cold, Warm};
-    use oncelog_cluster::members::{Contact, Description};
+    use oncelog_cluster::members::CacheWarmth::{Cold, Warm};
+    use oncelog_cluster::members::{BrokerDescription, MemberContact};
 
     use super::First::{Better, NamedOrWarm, This};
     use super::*;
 
-    fn row(node: i32, condition: Condition) -> Description {
-        let contact = Some(Contact::default());
-        Description {
+    fn row(node: i32, condition: MemberCondition) -> BrokerDescription {
+        let contact = Some(MemberContact::default());
+        BrokerDescription {
             node,
             writer: node.into(),
             leads: node == 1,
@@ -89,12 +89,13 @@ mod tests {
                 [Better, This],
             ),
         ] {
-            let mut members = vec![row(1, Condition { standing: Warm, successor, ..Condition::default() })];
+            let mut members = vec![row(1, MemberCondition { standing: Warm, successor, ..MemberCondition::default() })];
             for (node, (standing, round_trip_us)) in (2..).zip(followers) {
-                members.push(row(node, Condition { standing, round_trip_us, ..Condition::default() }));
+                members.push(row(node, MemberCondition { standing, round_trip_us, ..MemberCondition::default() }));
             }
             let view = KnownMembers { members: members.into(), ..KnownMembers::default() };
-            let asked = |it: &Description| who_claims_first(&view, it.node, it.writer, it.condition.standing, resigned);
+            let asked =
+                |it: &BrokerDescription| who_claims_first(&view, it.node, it.writer, it.condition.standing, resigned);
             assert_eq!([asked(&view.members[1]), asked(&view.members[2])], expected, "{what}");
         }
     }
@@ -108,10 +109,14 @@ mod tests {
             ("an earlier release tells no start", [(Warm, 300, 0), (Warm, 300, 5)], [Better, This]),
         ] {
             let member = |(node, (standing, us, joined_at))| {
-                row(node, Condition { standing, round_trip_us: Some(us), joined_at, ..Condition::default() })
+                row(
+                    node,
+                    MemberCondition { standing, round_trip_us: Some(us), joined_at, ..MemberCondition::default() },
+                )
             };
             let view = KnownMembers { members: (2..).zip(followers).map(member).collect(), ..KnownMembers::default() };
-            let asked = |it: &Description| who_claims_first(&view, it.node, it.writer, it.condition.standing, None);
+            let asked =
+                |it: &BrokerDescription| who_claims_first(&view, it.node, it.writer, it.condition.standing, None);
             assert_eq!([asked(&view.members[0]), asked(&view.members[1])], expected, "{what}");
         }
     }

@@ -1,49 +1,51 @@
 //! Whether a follower's settings let it serve clients and lead.
 
-use oncelog_cluster::Follower;
+use oncelog_cluster::JournalFollower;
 use oncelog_cluster::members::differences::old_member;
-use oncelog_config::{Config, Lifetimes};
+use oncelog_config::{Config, LifetimeSettings};
 use oncelog_engine::SortedSet;
-use oncelog_engine::access::{Access, Acl};
+use oncelog_engine::access::{AccessRules, Acl};
 
-use super::{Contact, Description, Eligibility, KnownMembers, Settings, Standing, Strictness};
+use super::{
+    AclStrictness, BrokerDescription, CacheWarmth, KnownMembers, LeadEligibility, MemberContact, MemberSettings,
+};
 use crate::policy::withdrawn;
 
 /// Why a follower is not ready.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Ineligible {
-    pub(super) eligibility: Eligibility,
+    pub(super) eligibility: LeadEligibility,
     /// One sentence for the operator, with the remedy.
     pub(super) why: String,
 }
 
 pub(super) fn assess(
     config: &Config,
-    follower: &Follower,
+    follower: &JournalFollower,
     view: &KnownMembers,
-    access: Option<&Access>,
-    last_leader: Option<&Settings>,
+    access: Option<&AccessRules>,
+    last_leader: Option<&MemberSettings>,
 ) -> Option<Ineligible> {
     // Only a broker that is still joining refuses to work with an old member. Otherwise starting one old broker would
     // stop the brokers that already serve clients.
     if let Some(why) = old_member(&view.members).filter(|_| !view.is_open) {
-        return Some(Ineligible { eligibility: Eligibility::OldMember, why });
+        return Some(Ineligible { eligibility: LeadEligibility::OldMember, why });
     }
     let contact = follower.replicated_state().contact()?;
     let lax =
         lax_acls(contact.settings.as_ref()?.strictness, follower.strictness()).filter(|_| !config.cluster.relax_acls);
-    let in_force = access.and_then(Access::lifetimes).or(last_leader.map(|settings| &settings.values));
+    let in_force = access.and_then(AccessRules::lifetimes).or(last_leader.map(|settings| &settings.values));
     lax.or_else(|| keeps_less(config, in_force?))
         .or_else(|| shared_address(follower.replicated_state().node_id(), contact, view))
         .or_else(|| declarations(config, access?))
 }
 
-fn keeps_less(config: &Config, in_force: &Lifetimes) -> Option<Ineligible> {
+fn keeps_less(config: &Config, in_force: &LifetimeSettings) -> Option<Ineligible> {
     let why = format!("this broker neither serves nor leads, because {}", config.check_lifetimes(in_force).err()?);
-    Some(Ineligible { eligibility: Eligibility::KeepsLess, why })
+    Some(Ineligible { eligibility: LeadEligibility::KeepsLess, why })
 }
 
-fn declarations(config: &Config, access: &Access) -> Option<Ineligible> {
+fn declarations(config: &Config, access: &AccessRules) -> Option<Ineligible> {
     let users: SortedSet<&str> = config.users.iter().map(|user| user.name.as_str()).collect();
     let acls: SortedSet<&Acl> = config.acls.iter().map(|acl| &acl.0).collect();
     let new_users = users.iter().filter(|user| access.credentials(user).next().is_none()).count();
@@ -64,11 +66,11 @@ fn declarations(config: &Config, access: &Access) -> Option<Ineligible> {
                  {key} is {most}: raise it, or delete some"
             )
         };
-        (new > 0 && total > most).then(|| Ineligible { eligibility: Eligibility::Declarations, why: why() })
+        (new > 0 && total > most).then(|| Ineligible { eligibility: LeadEligibility::Declarations, why: why() })
     })
 }
 
-fn lax_acls(own: Strictness, cluster: Strictness) -> Option<Ineligible> {
+fn lax_acls(own: AclStrictness, cluster: AclStrictness) -> Option<Ineligible> {
     let why = || {
         format!(
             "this broker has {}, and the cluster enforces ACLs more strictly, so it neither serves nor leads: give it the acl. \
@@ -76,13 +78,14 @@ fn lax_acls(own: Strictness, cluster: Strictness) -> Option<Ineligible> {
             own.as_str()
         )
     };
-    (own < cluster).then(|| Ineligible { eligibility: Eligibility::LaxAcls, why: why() })
+    (own < cluster).then(|| Ineligible { eligibility: LeadEligibility::LaxAcls, why: why() })
 }
 
-fn shared_address(node: i32, contact: &Contact, view: &KnownMembers) -> Option<Ineligible> {
+fn shared_address(node: i32, contact: &MemberContact, view: &KnownMembers) -> Option<Ineligible> {
     // Of two brokers that advertise the same address, the one that already serves clients keeps the address. If both or
     // neither serve, the lower node id keeps it.
-    let goes_first = |other: &&Description| match (other.condition.standing > Standing::Joining, view.is_open) {
+    let goes_first = |other: &&BrokerDescription| match (other.condition.standing > CacheWarmth::Joining, view.is_open)
+    {
         _ if other.leads => true,
         (true, false) => true,
         (false, true) => false,
@@ -94,6 +97,6 @@ fn shared_address(node: i32, contact: &Contact, view: &KnownMembers) -> Option<I
             "node {} advertises {address} too, so this broker neither serves nor leads: give it its own listeners.{name}.advertised",
             other.node
         );
-        Some(Ineligible { eligibility: Eligibility::SharedAddress, why })
+        Some(Ineligible { eligibility: LeadEligibility::SharedAddress, why })
     })
 }

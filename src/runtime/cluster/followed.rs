@@ -5,22 +5,22 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use oncelog_cluster::members::Served;
+use oncelog_cluster::members::ServedReads;
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::{PartitionId, SortedMap};
 
-use crate::owners::partition::published::{Availability, Published, SharedPartition};
+use crate::owners::partition::published::{Availability, PartitionView, SharedPartition};
 
 /// The partitions that consumers have fetched from this follower. Their number is bounded by the partitions in the
 /// catalog.
 #[derive(Default)]
 pub struct FollowedLogs {
-    pub(super) state: Mutex<State>,
+    pub(super) state: Mutex<FollowedState>,
     served_bytes: AtomicU64,
 }
 
 #[derive(Default)]
-pub(super) struct State {
+pub(super) struct FollowedState {
     pub(super) catalog: Arc<Catalog>,
     pub(super) incarnation: i32,
     pub(super) wanted: SortedMap<PartitionId, Wanted>,
@@ -32,7 +32,7 @@ pub(super) struct Wanted {
     pub(super) is_used: bool,
 }
 
-impl State {
+impl FollowedState {
     pub(super) fn leader_epoch(&self, part: PartitionId) -> Option<i32> {
         Some(self.catalog.part(part)?.0.leader_epoch(self.incarnation))
     }
@@ -40,7 +40,7 @@ impl State {
     /// Closes a partition's log, which fails the reads in progress. The next Fetch has the log opened again.
     pub(super) fn void(&mut self, part: PartitionId) {
         if let Some(it) = self.wanted.remove(&part) {
-            it.shared.publish(Published::unavailable(Availability::Gone));
+            it.shared.publish(PartitionView::unavailable(Availability::Gone));
         }
     }
 }
@@ -65,8 +65,8 @@ impl FollowedLogs {
         self.served_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
-    pub fn served(&self) -> Served {
+    pub fn served(&self) -> ServedReads {
         let partitions = u32::try_from(self.state.lock().wanted.len()).unwrap_or(u32::MAX);
-        Served { partitions, bytes: self.served_bytes.load(Ordering::Relaxed) }
+        ServedReads { partitions, bytes: self.served_bytes.load(Ordering::Relaxed) }
     }
 }

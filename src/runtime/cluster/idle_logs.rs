@@ -6,7 +6,7 @@ use oncelog_store::log::unverified_bytes_of;
 
 use crate::messages::PartitionMessage;
 use crate::owners::partition::IDLE_POINT_BYTES;
-use crate::scheduler::partitions::Slot;
+use crate::scheduler::partitions::PartitionSlot;
 use crate::scheduler::router::Router;
 
 const LOOK_MS: u64 = 1_000;
@@ -59,7 +59,7 @@ impl IdleLogs {
 
 /// Whether an unopened log needs a recovery point. If its files cannot be listed, the log stays closed until a client
 /// uses it.
-fn lacks_point(router: &Router, slot: &Slot) -> bool {
+fn lacks_point(router: &Router, slot: &PartitionSlot) -> bool {
     router.partitions.unopened(slot).is_some_and(|source| {
         unverified_bytes_of(&*source.disk, &source.dir, source.row.point).is_ok_and(|bytes| bytes >= IDLE_POINT_BYTES)
     })

@@ -1,14 +1,14 @@
 //! Updates the logs that consumers fetch from a follower, as the follower applies frames.
 //!
-//! A log is opened on a [`View`] of its files, with the same recovery as after a crash. It then reads the batches that
+//! A log is opened on a [`CachedLogView`] of its files, with the same recovery as after a crash. It then reads the batches that
 //! are appended to its last segment. When the set of segments changes, the log is opened a second time, and the old
 //! copy serves consumers until the new one is ready. Opening can wait for the bucket, so it is a separate job, an
-//! [`Opening`], that any thread can run.
+//! [`LogOpening`], that any thread can run.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_cluster::{Follower, Freshness, ReplicatedState, VIEW_SETTINGS, View};
+use oncelog_cluster::{CachedLogView, JournalFollower, ReplicatedState, VIEW_SETTINGS, ViewFreshness};
 use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::log::Incarnations;
@@ -18,10 +18,10 @@ use oncelog_store::StoreError;
 use oncelog_store::log::{DirOwner, Log, LogFacts, dir_owner, uncached_for_opening};
 use oncelog_store::meta::CatalogChange;
 
-use super::Membership;
+use super::ClusterMembership;
 use super::followed::Wanted;
-use crate::owners::partition::load::Rebuild;
-use crate::owners::partition::published::{Published, SharedPartition};
+use crate::owners::partition::load::StateRebuild;
+use crate::owners::partition::published::{PartitionView, SharedPartition};
 
 /// A log is closed if no consumer has fetched from it for this long.
 const IDLE_MS: i64 = 60_000;
@@ -36,11 +36,11 @@ const BUSY_RETRY_MS: i64 = 50;
 const FAILED_RETRY_MS: i64 = 5_000;
 
 /// The job of opening one log.
-pub struct Opening {
+pub struct LogOpening {
     part: PartitionId,
     shared: Arc<SharedPartition>,
     replicated_state: Arc<ReplicatedState>,
-    view: Arc<View>,
+    view: Arc<CachedLogView>,
     topic: Arc<Topic>,
     row: PartitionRow,
     starts: Incarnations,
@@ -49,7 +49,7 @@ pub struct Opening {
     had_loss_notes: bool,
 }
 
-pub struct Opened {
+pub struct OpenedLog {
     part: PartitionId,
     shared: Arc<SharedPartition>,
     log: Result<Box<OpenLog>, StoreError>,
@@ -57,15 +57,15 @@ pub struct Opened {
 }
 
 struct OpenLog {
-    view: Arc<View>,
+    view: Arc<CachedLogView>,
     log: Log,
-    producers: Rebuild,
+    producers: StateRebuild,
     /// How many bytes were scanned to open the log.
     scanned_bytes: u64,
     /// Whether `view` may have batches that `log` has not read yet.
     is_behind: bool,
     /// While the log lags: the length that its last segment must reach, and since when it has lagged. The length is
-    /// `u64::MAX` if the `View` is outdated, because only opening the log again can catch up then.
+    /// `u64::MAX` if the `CachedLogView` is outdated, because only opening the log again can catch up then.
     owed: Option<(u64, i64)>,
 }
 
@@ -73,14 +73,14 @@ struct OpenLog {
 struct Followed {
     shared: Arc<SharedPartition>,
     open: Option<Box<OpenLog>>,
-    /// The earliest time at which the log may be opened again, or `None` while an `Opening` runs.
+    /// The earliest time at which the log may be opened again, or `None` while an `LogOpening` runs.
     rests_until_mono_ms: Option<i64>,
 }
 
 /// Opens and updates the logs in `FollowedLogs`. Use it on the thread that polls the journal, and drop it before the
 /// broker leads.
 pub struct LogFollower {
-    membership: Arc<Membership>,
+    membership: Arc<ClusterMembership>,
     logs: SortedMap<PartitionId, Followed>,
     /// The partitions' rows from `meta.db`. `starts` has the leader epochs that their logs may contain, and `unread`
     /// says what has changed in the catalog since both were read.
@@ -91,7 +91,7 @@ pub struct LogFollower {
     sweep_mono_ms: i64,
 }
 
-impl Opening {
+impl LogOpening {
     /// Whether opening the log needs downloads from the bucket.
     pub fn is_cold(&self) -> bool {
         let dir = partition_dir(self.topic.name.as_str(), self.row.index);
@@ -99,10 +99,10 @@ impl Opening {
     }
 
     /// Opens the log. This function blocks.
-    pub fn run(self) -> Opened {
+    pub fn run(self) -> OpenedLog {
         let began = self.replicated_state.now();
         let log = self.open(began);
-        Opened {
+        OpenedLog {
             part: self.part,
             shared: self.shared,
             log,
@@ -118,10 +118,10 @@ impl Opening {
             return Err(StoreError::Busy(format!("{dir} is not created yet")));
         }
         let view = Arc::clone(&self.view);
-        let mut producers = Rebuild::of(self.row.log_start, now);
+        let mut producers = StateRebuild::of(self.row.log_start, now);
         let facts = LogFacts::after_crash(&self.row, &self.starts);
         let (log, opened) =
-            Log::open(Arc::<View>::clone(&view), Path::new(&dir), VIEW_SETTINGS, facts, &mut producers)?;
+            Log::open(Arc::<CachedLogView>::clone(&view), Path::new(&dir), VIEW_SETTINGS, facts, &mut producers)?;
         // The log must already have the gap in its offsets that a restore leaves. The leader ends a restore even if it
         // could not load this log to write the gap.
         if self.had_loss_notes && log.end_of_records()? < log.next_offset() {
@@ -151,25 +151,25 @@ impl OpenLog {
     fn is_stale(&mut self, now: Now) -> bool {
         let (viewed, written) = self.view.lengths();
         let reached = if self.is_behind { 0 } else { viewed };
-        let due = if self.view.freshness() == Freshness::Outdated { u64::MAX } else { written };
+        let due = if self.view.freshness() == ViewFreshness::Outdated { u64::MAX } else { written };
         let owed = self.owed.filter(|(length, _)| reached < *length);
         self.owed = owed.or((reached < due).then_some((due, now.mono_ms)));
         self.owed.is_some_and(|(_, since_mono_ms)| now.mono_ms - since_mono_ms > STALE_MS)
     }
 
-    /// Returns the offsets that consumers see. The log's end is the high watermark, because a `View` has only confirmed
+    /// Returns the offsets that consumers see. The log's end is the high watermark, because a `CachedLogView` has only confirmed
     /// batches.
-    fn published(&self, row: &PartitionRow) -> Published {
-        // The row's log start offset can be beyond the end of an outdated `View`.
+    fn published(&self, row: &PartitionRow) -> PartitionView {
+        // The row's log start offset can be beyond the end of an outdated `CachedLogView`.
         let start = row.log_start.min(self.log.next_offset());
         let end = self.log.next_offset();
         let last_stable = self.producers.engine.first_unstable().map_or(end, |first| first.max(start).min(end));
-        Published::open(start, end, last_stable, None).visible_in(&self.log.reader())
+        PartitionView::open(start, end, last_stable, None).visible_in(&self.log.reader())
     }
 
     fn is_due(&self) -> bool {
         let followed_bytes = self.log.unverified_bytes().saturating_sub(self.scanned_bytes);
-        self.view.freshness() == Freshness::Outdated || followed_bytes > self.view.max_followed_bytes()
+        self.view.freshness() == ViewFreshness::Outdated || followed_bytes > self.view.max_followed_bytes()
     }
 }
 
@@ -177,7 +177,7 @@ impl Followed {
     /// Reads and publishes the log's new batches. Returns false if the log must be closed.
     fn follow(&mut self, row: Option<&PartitionRow>, now: Now) -> bool {
         let Some((open, row)) = self.open.as_mut().zip(row) else { return self.open.is_none() };
-        if open.view.freshness() == Freshness::Void {
+        if open.view.freshness() == ViewFreshness::Void {
             return false;
         }
         match open.follow() {
@@ -203,7 +203,7 @@ impl Followed {
 }
 
 impl LogFollower {
-    pub fn new(membership: Arc<Membership>) -> Self {
+    pub fn new(membership: Arc<ClusterMembership>) -> Self {
         let logs = SortedMap::new();
         let rows = SortedMap::new();
         let unread = CatalogChange::Topics;
@@ -216,7 +216,7 @@ impl LogFollower {
 
     /// Shows consumers the records that the follower has applied, and returns the jobs of opening logs that are due.
     /// The call's duration grows with the number of followed logs.
-    pub fn step(&mut self, follower: &mut Follower, now: Now) -> Result<Vec<Opening>, StoreError> {
+    pub fn step(&mut self, follower: &mut JournalFollower, now: Now) -> Result<Vec<LogOpening>, StoreError> {
         self.unread = self.unread.max(follower.take_catalog_change());
         self.take_wanted(now);
         let matters = if self.has_logs() { CatalogChange::Partitions } else { CatalogChange::Topics };
@@ -235,7 +235,7 @@ impl LogFollower {
             }
             is_readable
         });
-        // Open no log while the catalog has unread changes, because a log's `View` and its `PartitionRow` must show the
+        // Open no log while the catalog has unread changes, because a log's `CachedLogView` and its `PartitionRow` must show the
         // same state.
         let Some(starts) = self.starts.as_ref().filter(|_| self.unread == CatalogChange::None) else {
             return Ok(Vec::new());
@@ -245,12 +245,13 @@ impl LogFollower {
         let opening = |(part, log): (&PartitionId, &mut Followed)| {
             let topic = Arc::clone(catalog.part(*part)?.0);
             let row = *rows.get(part)?;
-            let view = Arc::new(View::for_reading(replicated_state, &partition_dir(topic.name.as_str(), row.index)));
+            let view =
+                Arc::new(CachedLogView::for_reading(replicated_state, &partition_dir(topic.name.as_str(), row.index)));
             let shared = Arc::clone(&log.shared);
             let starts = starts.at(topic.leader_epoch(starts.current()));
             log.rests_until_mono_ms = None;
             let had_loss_notes = replicated_state.has_loss_notes();
-            Some(Opening {
+            Some(LogOpening {
                 part: *part,
                 shared,
                 replicated_state: Arc::clone(replicated_state),
@@ -305,8 +306,8 @@ impl LogFollower {
         Ok(())
     }
 
-    /// Takes the result of an `Opening`, and replaces the partition's earlier log with the newly opened one.
-    pub fn finish(&mut self, Opened { part, shared, log, took_ms }: Opened, now: Now) {
+    /// Takes the result of an `LogOpening`, and replaces the partition's earlier log with the newly opened one.
+    pub fn finish(&mut self, OpenedLog { part, shared, log, took_ms }: OpenedLog, now: Now) {
         let Some(followed) = self.logs.get_mut(&part).filter(|it| Arc::ptr_eq(&it.shared, &shared)) else { return };
         let caught_up = log.and_then(|mut open| open.follow().map(|()| open));
         let pause_ms = match &caught_up {
@@ -321,7 +322,7 @@ impl LogFollower {
         let Some((open, row)) = caught_up.ok().zip(self.rows.get(&part)) else { return };
         // Discard the new log if it is truncated or shorter than the old one, because the high watermark must never go
         // back.
-        if open.view.freshness() == Freshness::Void || open.log.next_offset() < shared.published().high_watermark {
+        if open.view.freshness() == ViewFreshness::Void || open.log.next_offset() < shared.published().high_watermark {
             return;
         }
         // The new log gets a new `SharedPartition`. A Fetch takes the log's files first and the published offsets

@@ -11,11 +11,11 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use tokio::sync::{SetOnce, watch};
 
-use oncelog_cluster::Timing;
-use oncelog_cluster::backend::Roster;
+use oncelog_cluster::ClusterTiming;
+use oncelog_cluster::backend::MemberRoster;
 use oncelog_cluster::members::differences::{differences, unfit_members};
-use oncelog_cluster::members::settings::Settings;
-use oncelog_cluster::members::{Contact, Description, Eligibility, Standing};
+use oncelog_cluster::members::settings::MemberSettings;
+use oncelog_cluster::members::{BrokerDescription, CacheWarmth, LeadEligibility, MemberContact};
 use oncelog_engine::SortedMap;
 use oncelog_metrics::Metrics;
 use oncelog_store::meta::ClientRules;
@@ -34,7 +34,7 @@ pub const LINGER_MS: i64 = 60_000;
 pub const RESIGNING: &str = "this broker is handing its lead over";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Lead {
+pub enum CurrentLeader {
     #[default]
     Vacant,
     /// Another process, with this writer id, has appended the last frame. That process may have died since.
@@ -46,11 +46,11 @@ pub enum Lead {
 
 #[derive(Debug, Clone, Default)]
 pub struct KnownMembers {
-    pub lead: Lead,
+    pub lead: CurrentLeader,
     /// The members, sorted by node id.
-    pub members: Arc<[Description]>,
+    pub members: Arc<[BrokerDescription]>,
     /// The brokers that stopped serving less than [`LINGER_MS`] ago, counted from when this broker noticed.
-    pub lingering: Arc<[Description]>,
+    pub lingering: Arc<[BrokerDescription]>,
     /// The node ids of the members, and of the stopped brokers that are still listed as replicas.
     pub registered: Arc<[i32]>,
     /// The differences between the members' settings, one sentence each.
@@ -61,8 +61,8 @@ pub struct KnownMembers {
 
 impl KnownMembers {
     /// Returns the leader, if another broker leads and has a row in the roster.
-    pub fn leader(&self) -> Option<&Description> {
-        self.members.iter().find(|member| Lead::Other(member.writer) == self.lead)
+    pub fn leader(&self) -> Option<&BrokerDescription> {
+        self.members.iter().find(|member| CurrentLeader::Other(member.writer) == self.lead)
     }
 
     /// Returns warnings about the members that cannot lead, and about differences between the members' settings.
@@ -71,18 +71,18 @@ impl KnownMembers {
     }
 
     /// The followers that serve clients.
-    pub fn followers(&self) -> impl Iterator<Item = (&Description, &Contact)> {
-        let serving = self.members.iter().filter(|it| !it.leads && it.condition.standing > Standing::Joining);
+    pub fn followers(&self) -> impl Iterator<Item = (&BrokerDescription, &MemberContact)> {
+        let serving = self.members.iter().filter(|it| !it.leads && it.condition.standing > CacheWarmth::Joining);
         serving.filter_map(|member| Some((member, member.contact.as_ref()?)))
     }
 }
 
-pub struct Membership {
-    timing: Arc<dyn Timing>,
+pub struct ClusterMembership {
+    timing: Arc<dyn ClusterTiming>,
     /// This broker's settings that the members compare with each other.
-    settings: Arc<Settings>,
+    settings: Arc<MemberSettings>,
     /// Those of the last leader that this broker has followed.
-    leaders_settings: Mutex<Option<Arc<Settings>>>,
+    leaders_settings: Mutex<Option<Arc<MemberSettings>>>,
     ineligible: Mutex<Option<Ineligible>>,
     view: watch::Sender<KnownMembers>,
     pub logs: FollowedLogs,
@@ -111,15 +111,15 @@ pub struct Membership {
     /// Whether this follower is testing its access to the bucket, because the leader has lost its own.
     is_probed: AtomicBool,
     /// The leader to which this follower cannot open a tunnel, the time of the first failure, and the last error.
-    unreached: Mutex<Option<(Lead, i64, String)>>,
+    unreached: Mutex<Option<(CurrentLeader, i64, String)>>,
     was_reached: OnceLock<()>,
     is_unreached_logged: AtomicBool,
     is_resigning: AtomicBool,
     leaves: SetOnce<()>,
 }
 
-impl Membership {
-    pub fn new(timing: Arc<dyn Timing>, settings: Arc<Settings>) -> Self {
+impl ClusterMembership {
+    pub fn new(timing: Arc<dyn ClusterTiming>, settings: Arc<MemberSettings>) -> Self {
         Self {
             timing,
             settings,
@@ -151,7 +151,7 @@ impl Membership {
     }
 
     /// Returns the clock that measures this broker's lease.
-    pub fn timing(&self) -> &Arc<dyn Timing> {
+    pub fn timing(&self) -> &Arc<dyn ClusterTiming> {
         &self.timing
     }
 
@@ -183,7 +183,7 @@ impl Membership {
         self.view.borrow().clone()
     }
 
-    pub fn lead(&self) -> Lead {
+    pub fn lead(&self) -> CurrentLeader {
         self.view.borrow().lead
     }
 
@@ -194,7 +194,7 @@ impl Membership {
     }
 
     /// Records who leads, and returns whether the leader has changed.
-    pub fn set_lead(&self, lead: Lead) -> bool {
+    pub fn set_lead(&self, lead: CurrentLeader) -> bool {
         self.view.send_if_modified(|view| std::mem::replace(&mut view.lead, lead) != lead)
     }
 
@@ -208,8 +208,10 @@ impl Membership {
     }
 
     /// Makes this broker forward requests to the new leader `successor`, after this broker has resigned.
-    pub fn follow_successor(&self, successor: Description) {
-        self.view.send_modify(|view| (view.lead, view.members) = (Lead::Other(successor.writer), [successor].into()));
+    pub fn follow_successor(&self, successor: BrokerDescription) {
+        self.view.send_modify(|view| {
+            (view.lead, view.members) = (CurrentLeader::Other(successor.writer), [successor].into())
+        });
     }
 
     /// Stops forwarding requests after a resignation, because this broker's ports are about to close.
@@ -222,12 +224,12 @@ impl Membership {
         self.leaves.wait().await;
     }
 
-    pub(super) fn set_members(&self, roster: &Roster) {
-        let members = Description::all(roster);
+    pub(super) fn set_members(&self, roster: &MemberRoster) {
+        let members = BrokerDescription::all(roster);
         let now_ms = self.timing.now().mono_ms;
         let mut away = self.away.lock();
-        let mut idle: Vec<Description> = members.iter().filter(|member| !member.serves()).cloned().collect();
-        idle.extend(roster.absent.iter().filter_map(Description::of));
+        let mut idle: Vec<BrokerDescription> = members.iter().filter(|member| !member.serves()).cloned().collect();
+        idle.extend(roster.absent.iter().filter_map(BrokerDescription::of));
         *away = idle.iter().map(|member| (member.node, away.get(&member.node).copied().unwrap_or(now_ms))).collect();
         idle.retain(|member| away.get(&member.node).is_some_and(|since_ms| now_ms - since_ms < LINGER_MS));
         self.note_certificates(roster, members.iter().chain(&idle));
@@ -241,7 +243,7 @@ impl Membership {
         });
     }
 
-    fn note_certificates<'a>(&self, roster: &Roster, described: impl Iterator<Item = &'a Description>) {
+    fn note_certificates<'a>(&self, roster: &MemberRoster, described: impl Iterator<Item = &'a BrokerDescription>) {
         let mut known = self.certificates.lock();
         known.extend(described.filter_map(|member| Some((member.node, member.contact.as_ref()?.certificate))));
         known.retain(|node, _| roster.members.iter().chain(&roster.absent).any(|row| row.node == *node));
@@ -253,30 +255,36 @@ impl Membership {
         self.certificates.lock().values().any(|known| known == certificate)
     }
 
-    pub fn settings(&self) -> &Settings {
+    pub fn settings(&self) -> &MemberSettings {
         &self.settings
     }
 
     /// Returns the settings of the last other leader that this was called for, also once that leader is gone.
-    pub fn last_leaders_settings(&self) -> Option<Arc<Settings>> {
+    pub fn last_leaders_settings(&self) -> Option<Arc<MemberSettings>> {
         let view = self.view();
         let mut known = self.leaders_settings.lock();
-        let leader = view.members.iter().find(|member| Lead::Other(member.writer) == view.lead);
+        let leader = view.members.iter().find(|member| CurrentLeader::Other(member.writer) == view.lead);
         *known = leader.and_then(|leader| leader.contact.as_ref()?.settings.clone()).or(known.take());
         known.clone()
     }
 
     /// Whether `leader` would also accept a client that has authenticated with `credential` on this follower's `port`.
-    pub fn is_login_valid_at(&self, leader: Lead, port: &str, credential: &str) -> bool {
+    pub fn is_login_valid_at(&self, leader: CurrentLeader, port: &str, credential: &str) -> bool {
         let view = self.view.borrow();
-        let leader = view.members.iter().find(|member| Lead::Other(member.writer) == leader);
-        leader.and_then(Description::settings).is_some_and(|theirs| self.settings.logs_in_as(theirs, port, credential))
+        let leader = view.members.iter().find(|member| CurrentLeader::Other(member.writer) == leader);
+        leader
+            .and_then(BrokerDescription::settings)
+            .is_some_and(|theirs| self.settings.logs_in_as(theirs, port, credential))
     }
 
     /// Whether this follower authorizes a Fetch at least as strictly as the leader, so that the follower may answer
     /// Fetch requests itself.
     pub fn fetches_as_leader(&self) -> bool {
-        self.view.borrow().leader().and_then(Description::settings).is_some_and(|it| self.settings.authorizes_as(it))
+        self.view
+            .borrow()
+            .leader()
+            .and_then(BrokerDescription::settings)
+            .is_some_and(|it| self.settings.authorizes_as(it))
     }
 
     pub(super) fn set_ineligible(&self, ineligible: Option<Ineligible>) {
@@ -289,8 +297,8 @@ impl Membership {
         *known = ineligible;
     }
 
-    pub(super) fn eligibility(&self) -> Eligibility {
-        self.ineligible.lock().as_ref().map_or(Eligibility::Eligible, |ineligible| ineligible.eligibility)
+    pub(super) fn eligibility(&self) -> LeadEligibility {
+        self.ineligible.lock().as_ref().map_or(LeadEligibility::Eligible, |ineligible| ineligible.eligibility)
     }
 
     pub(super) fn open(&self) {
@@ -365,7 +373,7 @@ impl Membership {
     /// Whether clients' requests must wait until the database responds again. On a leader, `Leadership::holds_requests`
     /// decides instead.
     pub fn holds_requests(&self) -> bool {
-        !self.has_lease() && !self.outage_watch.sends_away() && self.lead() != Lead::Own
+        !self.has_lease() && !self.outage_watch.sends_away() && self.lead() != CurrentLeader::Own
     }
 
     /// Resolves when [`holds_requests`](Self::holds_requests) has become false.
@@ -412,20 +420,20 @@ impl Membership {
     /// Whether this follower would make a full leader: its cache is warm, its access to the bucket has not failed, and
     /// it could store all the users and ACLs that its settings declare.
     pub(super) fn can_lead_at_once(&self) -> bool {
-        self.is_warm() && self.eligibility() == Eligibility::Eligible && self.bucket_access() != BucketAccess::Fails
+        self.is_warm() && self.eligibility() == LeadEligibility::Eligible && self.bucket_access() != BucketAccess::Fails
     }
 
-    pub(super) fn standing(&self) -> Standing {
+    pub(super) fn standing(&self) -> CacheWarmth {
         let is_open = self.view.borrow().is_open;
         match (is_open && self.has_lease() && !self.eligibility().is_refused(), self.can_lead_at_once()) {
-            (false, _) => Standing::Joining,
-            (true, false) => Standing::Cold,
-            (true, true) => Standing::Warm,
+            (false, _) => CacheWarmth::Joining,
+            (true, false) => CacheWarmth::Cold,
+            (true, true) => CacheWarmth::Warm,
         }
     }
 
     /// Records the outcome of an attempt to open a tunnel to the leader.
-    pub fn set_reached(&self, lead: Lead, failure: Option<String>) {
+    pub fn set_reached(&self, lead: CurrentLeader, failure: Option<String>) {
         if failure.is_none() {
             self.was_reached.get_or_init(|| ());
         }
@@ -451,13 +459,13 @@ impl Membership {
     /// Returns why clients should not be sent to this follower: it cannot reach the leader, or has not reached any
     /// leader yet.
     pub(super) fn isolation(&self) -> Option<String> {
-        let is_untried = self.was_reached.get().is_none() && self.lead() != Lead::Recovering;
+        let is_untried = self.was_reached.get().is_none() && self.lead() != CurrentLeader::Recovering;
         self.unreached().or_else(|| is_untried.then(|| "the leader has not been reached yet".to_owned()))
     }
 
     /// Updates the metrics of a broker that is not yet serving as the leader.
     pub fn set_gauges(&self, metrics: &Metrics) {
-        let is_warm = self.is_current() && self.can_lead_at_once() && self.lead() != Lead::Recovering;
+        let is_warm = self.is_current() && self.can_lead_at_once() && self.lead() != CurrentLeader::Recovering;
         metrics.set_following(is_warm, self.unreached().is_some());
         metrics.set_ready(self.readiness().ready);
     }
@@ -465,7 +473,9 @@ impl Membership {
     /// Returns the readiness of a broker that is not yet serving as the leader.
     pub fn readiness(&self) -> Readiness {
         let view = self.view();
-        if let Some(Ineligible { why, .. }) = self.ineligible.lock().clone().filter(|_| view.lead != Lead::Recovering) {
+        if let Some(Ineligible { why, .. }) =
+            self.ineligible.lock().clone().filter(|_| view.lead != CurrentLeader::Recovering)
+        {
             return Readiness { ready: false, reasons: vec![why] };
         }
         if !view.is_open {
@@ -474,7 +484,7 @@ impl Membership {
         let outage = self.outage();
         let unreached = self.isolation();
         let cold = self.cold.lock().clone().or_else(|| self.bucket_outage.why());
-        let has_warmed = self.was_warm.get().is_some() || view.lead == Lead::Recovering;
+        let has_warmed = self.was_warm.get().is_some() || view.lead == CurrentLeader::Recovering;
         let ready = outage.is_none() && has_warmed && unreached.is_none();
         let own = outage.into_iter().chain(unreached).chain(cold);
         Readiness { ready, reasons: own.chain(view.differences.to_vec()).chain(self.problems()).collect() }

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use oncelog_clock::Clock;
-use oncelog_cluster::Connect;
+use oncelog_cluster::ConnectDatabase;
 use oncelog_cluster::backend::{
-    Bounds, Halt, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
+    BucketObjects, ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, ListedObject, MemberRoster,
+    RosterRow, SharedJournal, Unavailable,
 };
 use oncelog_metrics::{BucketOperation, Metrics};
 
@@ -18,13 +19,13 @@ struct Metered<T> {
     clock: Clock,
 }
 
-pub fn metered_journal(connect: Connect, metrics: &Arc<Metrics>, clock: &Clock) -> Connect {
+pub fn metered_journal(connect: ConnectDatabase, metrics: &Arc<Metrics>, clock: &Clock) -> ConnectDatabase {
     let metrics = Arc::clone(metrics);
     let clock = clock.clone();
     Arc::new(move || Box::new(Metered { inner: connect(), metrics: Arc::clone(&metrics), clock: clock.clone() }))
 }
 
-pub fn metered_objects(inner: Arc<dyn Objects>, metrics: &Arc<Metrics>, clock: &Clock) -> Arc<dyn Objects> {
+pub fn metered_objects(inner: Arc<dyn BucketObjects>, metrics: &Arc<Metrics>, clock: &Clock) -> Arc<dyn BucketObjects> {
     Arc::new(Metered { inner, metrics: Arc::clone(metrics), clock: clock.clone() })
 }
 
@@ -33,19 +34,19 @@ impl SharedJournal for Metered<Box<dyn SharedJournal>> {
         self.inner.look_for_primary();
     }
 
-    fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {
+    fn identity(&mut self) -> Result<Option<ClusterIdentity>, Unavailable> {
         self.inner.identity()
     }
 
-    fn create(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+    fn create(&mut self, id: &str, first: &FrameRow) -> Result<(), Unavailable> {
         self.inner.create(id, first)
     }
 
-    fn recreate(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+    fn recreate(&mut self, id: &str, first: &FrameRow) -> Result<(), Unavailable> {
         self.inner.recreate(id, first)
     }
 
-    fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
+    fn append(&mut self, after: FramePosition, row: &FrameRow) -> Result<bool, Unavailable> {
         let began = self.clock.exact();
         let appended = self.inner.append(after, row);
         match appended {
@@ -55,23 +56,23 @@ impl SharedJournal for Metered<Box<dyn SharedJournal>> {
         appended
     }
 
-    fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
+    fn read(&mut self, after: FramePosition) -> Result<Vec<FrameRow>, Unavailable> {
         self.inner.read(after)
     }
 
-    fn contains(&mut self, at: Position) -> Result<bool, Unavailable> {
+    fn contains(&mut self, at: FramePosition) -> Result<bool, Unavailable> {
         self.inner.contains(at)
     }
 
-    fn bounds(&mut self) -> Result<Bounds, Unavailable> {
+    fn bounds(&mut self) -> Result<JournalBounds, Unavailable> {
         self.inner.bounds()
     }
 
-    fn trim(&mut self, at: Position) -> Result<bool, Unavailable> {
+    fn trim(&mut self, at: FramePosition) -> Result<bool, Unavailable> {
         self.inner.trim(at)
     }
 
-    fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable> {
+    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<MemberRoster, Unavailable> {
         self.inner.announce(me, leads)
     }
 
@@ -83,12 +84,12 @@ impl SharedJournal for Metered<Box<dyn SharedJournal>> {
         self.inner.forget(node, trace)
     }
 
-    fn halt(&mut self, halt: &Halt) -> Result<(), Unavailable> {
+    fn halt(&mut self, halt: &HaltReason) -> Result<(), Unavailable> {
         self.inner.halt(halt)
     }
 }
 
-impl Metered<Arc<dyn Objects>> {
+impl Metered<Arc<dyn BucketObjects>> {
     fn count<T>(
         &self,
         operation: BucketOperation,
@@ -100,7 +101,7 @@ impl Metered<Arc<dyn Objects>> {
     }
 }
 
-impl Objects for Metered<Arc<dyn Objects>> {
+impl BucketObjects for Metered<Arc<dyn BucketObjects>> {
     fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
         self.count(BucketOperation::Put, bytes.len(), self.inner.put(name, bytes))
     }
@@ -110,11 +111,11 @@ impl Objects for Metered<Arc<dyn Objects>> {
         self.count(BucketOperation::Get, answer.iter().flatten().map(Bytes::len).sum(), answer)
     }
 
-    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+    fn list(&self, folder: &str) -> Result<Vec<ListedObject>, Unavailable> {
         self.count(BucketOperation::List, 0, self.inner.list(folder))
     }
 
-    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<ListedObject>, Unavailable> {
         self.count(BucketOperation::List, 0, self.inner.list_after(folder, after, most))
     }
 

@@ -4,12 +4,12 @@
 //! The *roster* is the table in the database that has a row for each broker. An *announcement* renews the broker's own
 //! row and reads the roster. A follower is *warm* if its cache has all that a take-over needs.
 //!
-//! - [`Candidate`] follows the journal, and claims the lead when the leader has appended nothing for a lease.
+//! - [`LeaderCandidate`] follows the journal, and claims the lead when the leader has appended nothing for a lease.
 //!   `eligibility.rs` checks that the broker's settings allow a claim, and `election_check.rs` that the database has
 //!   lost nothing.
-//! - [`Warming`] keeps a follower warm, and [`LogFollower`] updates the [`FollowedLogs`] that consumers fetch from a
+//! - [`WarmingJob`] keeps a follower warm, and [`LogFollower`] updates the [`FollowedLogs`] that consumers fetch from a
 //!   follower.
-//! - [`Membership`] is every broker's view of the cluster, and [`Leadership`] is the leader's state. `outage.rs`
+//! - [`ClusterMembership`] is every broker's view of the cluster, and [`Leadership`] is the leader's state. `outage.rs`
 //!   decides what happens to clients while a broker has no lease.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
 //! - [`IdleLogs`] gives a log a recovery point when its writes have paused.
@@ -40,30 +40,32 @@ use std::time::Duration;
 
 pub use bucket_heartbeat::BucketHeartbeat;
 pub use bucket_watch::BucketProbe;
-pub use candidate::{Candidacy, Candidate};
-pub use checkpointer::{Checkpointer, Schedule};
+pub use candidate::{CandidacyStep, LeaderCandidate};
+pub use checkpointer::{CheckpointSchedule, Checkpointer};
 pub use election_check::{ReadEvidence, read_evidence};
 pub use emergency_snapshotter::EmergencySnapshotter;
 pub use followed::FollowedLogs;
 pub use idle_logs::IdleLogs;
-pub use leadership::{Leadership, NextLeader, REGISTERED_MS, Upkeep};
-pub use log_follower::{LogFollower, Opened, Opening};
-pub use membership::{HOLD_MS, KnownMembers, LINGER_MS, Lead, Membership, RESIGNING};
+pub use leadership::{JournalUpkeep, Leadership, NextLeader, REGISTERED_MS};
+pub use log_follower::{LogFollower, LogOpening, OpenedLog};
+pub use membership::{ClusterMembership, CurrentLeader, HOLD_MS, KnownMembers, LINGER_MS, RESIGNING};
 pub use metered::{metered_journal, metered_objects};
-pub use warming::{PASS_MS, Warming};
+pub use warming::{PASS_MS, WarmingJob};
 
-pub use oncelog_cluster::members::settings::{Login, Settings, Strictness};
-pub use oncelog_cluster::members::{Address, BucketAccess, Contact, Description, Eligibility, Served, Standing};
+pub use oncelog_cluster::members::settings::{AclStrictness, LoginMethod, MemberSettings};
+pub use oncelog_cluster::members::{
+    BrokerDescription, BucketAccess, CacheWarmth, LeadEligibility, MemberAddress, MemberContact, ServedReads,
+};
 pub use oncelog_store::meta::ClientRules;
 
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::Roster;
-use oncelog_cluster::{ReplicatedState, Timing, Transfers};
+use oncelog_cluster::backend::MemberRoster;
+use oncelog_cluster::{ClusterTiming, ReplicatedState, TransferLimits};
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::{ClusterGauges, Metrics};
 
-/// The [`Timing`] outside the simulator. Leases use the system's monotonic clock, even if a test sets the broker's
+/// The [`ClusterTiming`] outside the simulator. Leases use the system's monotonic clock, even if a test sets the broker's
 /// clock.
 pub struct RealTiming {
     system: Clock,
@@ -76,7 +78,7 @@ impl RealTiming {
     }
 }
 
-impl Timing for RealTiming {
+impl ClusterTiming for RealTiming {
     fn now(&self) -> Now {
         Now { mono_ms: self.system.mono_ms(), wall_ms: self.wall.wall_ms() }
     }
@@ -91,8 +93,10 @@ impl Timing for RealTiming {
 }
 
 /// Returns the limits on uploads and downloads that fit the broker's memory limit.
-pub fn transfers(config: &Config) -> Transfers {
-    Transfers::within(u64::try_from(config.memory.limit_bytes).into_iter().find(|bytes| *bytes > 0).unwrap_or(u64::MAX))
+pub fn transfers(config: &Config) -> TransferLimits {
+    TransferLimits::within(
+        u64::try_from(config.memory.limit_bytes).into_iter().find(|bytes| *bytes > 0).unwrap_or(u64::MAX),
+    )
 }
 
 /// Returns the pause between two announcements. A follower needs an announcement to renew its lease.
@@ -100,8 +104,13 @@ fn announce_ms(lease_ms: i64) -> i64 {
     (lease_ms / 4).min(1_000)
 }
 
-/// Updates the cluster metrics and the `Membership` after an announcement by a leader or a follower.
-fn report(replicated_state: &ReplicatedState, roster: Option<&Roster>, membership: &Membership, metrics: &Metrics) {
+/// Updates the cluster metrics and the `ClusterMembership` after an announcement by a leader or a follower.
+fn report(
+    replicated_state: &ReplicatedState,
+    roster: Option<&MemberRoster>,
+    membership: &ClusterMembership,
+    metrics: &Metrics,
+) {
     let counts = replicated_state.counts();
     let served = membership.logs.served();
     metrics.set_cluster(&ClusterGauges {

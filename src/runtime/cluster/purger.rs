@@ -1,11 +1,11 @@
-//! Schedules the leader's purges. A [`Purge`] has the bucket's objects that contain deleted records rewritten without
+//! Schedules the leader's purges. A [`BucketPurge`] has the bucket's objects that contain deleted records rewritten without
 //! those records.
 //!
 //! Deleted records must be erased within about twice `cluster.history_ms`. They wait up to half of `cluster.history_ms`
 //! for the next purge, and the old objects stay for `cluster.history_ms` after that purge. So the purge itself may take
 //! the remaining half.
 
-use oncelog_cluster::{Purge, PurgeNeed, Writer};
+use oncelog_cluster::{BucketPurge, LeaderWriter, PurgeNeed};
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
 
@@ -29,7 +29,7 @@ enum Stage {
     AwaitingCheckpoint,
     Idle,
     Running {
-        purge: Box<Purge>,
+        purge: Box<BucketPurge>,
         need: PurgeNeed,
         late_mono_ms: i64,
     },
@@ -66,12 +66,12 @@ impl Purger {
     }
 
     /// Runs a few steps if a purge is due or running, and returns whether the caller should call again without a pause.
-    pub(super) fn step(&mut self, writer: &Writer, now: Now) -> Result<bool, StoreError> {
+    pub(super) fn step(&mut self, writer: &LeaderWriter, now: Now) -> Result<bool, StoreError> {
         if now.mono_ms < self.not_before_mono_ms {
             return Ok(false);
         }
         if matches!(self.stage, Stage::Idle) && self.is_due(writer, now) {
-            let purge = Box::new(Purge::begin(writer)?);
+            let purge = Box::new(BucketPurge::begin(writer)?);
             let late_mono_ms = now.mono_ms + self.history_ms / 4;
             self.stage = Stage::Running { purge, need: PurgeNeed::Step, late_mono_ms };
         }
@@ -96,7 +96,7 @@ impl Purger {
 
     /// A purge is due by the age of the last one, even if an earlier leader ran that one. Otherwise frequent take-overs
     /// could postpone purges for ever.
-    fn is_due(&self, writer: &Writer, now: Now) -> bool {
+    fn is_due(&self, writer: &LeaderWriter, now: Now) -> bool {
         let Some(last) = writer.last_purge_note().filter(|last| last.is_complete) else { return true };
         !(0..self.history_ms / 2).contains(&now.wall_ms.saturating_sub(last.began_wall_ms))
     }
@@ -104,7 +104,7 @@ impl Purger {
 
 /// Runs up to `STEPS` steps. Stops early when the purge has finished reading the checkpoint's pages, because garbage
 /// collection can begin only while the purge reads none.
-fn run_steps(purge: &mut Purge, writer: &Writer) -> Result<PurgeNeed, StoreError> {
+fn run_steps(purge: &mut BucketPurge, writer: &LeaderWriter) -> Result<PurgeNeed, StoreError> {
     for _ in 0..STEPS {
         let was_reading = purge.is_reading_pages();
         let need = purge.step(writer)?;

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use oncelog_cluster::{ReplicatedState, Warmer};
+use oncelog_cluster::{CacheWarmer, ReplicatedState};
 
-use super::Membership;
+use super::ClusterMembership;
 
 /// The pause between two passes of warming over all logs. It is long because each pass may download the same bytes
 /// again if the cache is too small.
@@ -13,14 +13,14 @@ pub const PASS_MS: u64 = 60_000;
 const RETRY_MS: u64 = 1_000;
 const CATCH_UP_MS: u64 = 20;
 
-pub struct Warming {
-    warmer: Warmer,
-    membership: Arc<Membership>,
+pub struct WarmingJob {
+    warmer: CacheWarmer,
+    membership: Arc<ClusterMembership>,
 }
 
-impl Warming {
-    pub fn new(replicated_state: Arc<ReplicatedState>, membership: Arc<Membership>) -> Self {
-        Self { warmer: Warmer::new(replicated_state), membership }
+impl WarmingJob {
+    pub fn new(replicated_state: Arc<ReplicatedState>, membership: Arc<ClusterMembership>) -> Self {
+        Self { warmer: CacheWarmer::new(replicated_state), membership }
     }
 
     /// Runs one step of warming, and returns the pause in milliseconds before the next call. An error only marks the

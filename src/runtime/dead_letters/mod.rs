@@ -6,19 +6,19 @@
 pub mod task;
 
 use oncelog_config::Config;
-use oncelog_engine::batch::check::Keys;
-use oncelog_engine::batch::{Header, build};
+use oncelog_engine::batch::check::KeyRule;
+use oncelog_engine::batch::{BatchHeader, build};
 use oncelog_engine::catalog::{BrokerLevels, CreateTopic, LogSettings};
-use oncelog_engine::coordinator::dead_letters::{LetterReport, Owed};
+use oncelog_engine::coordinator::dead_letters::{LetterReport, OwedLetters};
 use oncelog_engine::coordinator::offsets::OffsetKey;
-use oncelog_engine::group::share::letters::{ENABLE_CONFIG, Envelope, NoTopic, Packing};
+use oncelog_engine::group::share::letters::{ENABLE_CONFIG, LetterEnvelope, LetterPacker, NoTopic};
 use oncelog_engine::group::share::{DeadRun, PendingBatch};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::LAST_EPOCH;
 use oncelog_engine::{PartitionId, Producer, Refusal};
 
-use crate::broker::{Batch, expect_reply};
+use crate::broker::{ValidatedBatch, expect_reply};
 use crate::messages::{Command, Reply, ShareCommand, ShareReply};
 
 /// What the dead-letter writer needs of a broker.
@@ -27,10 +27,10 @@ pub trait BrokerCalls {
     async fn request(&self, command: Command) -> Result<Reply, Refusal>;
 
     /// Completes the batch with the records of this partition.
-    async fn pack(&self, from: PartitionId, packing: Packing) -> Result<Packing, Refusal>;
+    async fn pack(&self, from: PartitionId, packing: LetterPacker) -> Result<LetterPacker, Refusal>;
 
     /// Returns when the batch is on disk.
-    async fn append(&self, to: PartitionId, batch: Batch) -> Result<(), Refusal>;
+    async fn append(&self, to: PartitionId, batch: ValidatedBatch) -> Result<(), Refusal>;
 
     async fn create_topic(&self, topic: CreateTopic) -> Result<(), Refusal>;
 
@@ -49,7 +49,7 @@ pub struct DeadLetterWriter<P> {
 
 /// What one visit to every window has achieved.
 #[derive(Debug, Default)]
-pub struct Pass {
+pub struct DeadLetterPass {
     pub has_advanced: bool,
     /// The last window whose letters must be tried again.
     pub failure: Option<(OffsetKey, Refusal)>,
@@ -73,9 +73,9 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
     }
 
     /// Waits until letters are owed, and sends one batch of each window. A window that fails does not hold up the others.
-    pub async fn pass(&mut self) -> Result<Pass, Refusal> {
+    pub async fn pass(&mut self) -> Result<DeadLetterPass, Refusal> {
         self.ask(ShareCommand::AwaitLetters).await?;
-        let mut pass = Pass::default();
+        let mut pass = DeadLetterPass::default();
         let mut after = None;
         loop {
             let reply = expect_reply!(Reply::Share, self.ask(ShareCommand::NextLetters(after)).await?)?;
@@ -88,7 +88,7 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
         }
     }
 
-    async fn deliver(&mut self, owed: &Owed) -> Result<(), Refusal> {
+    async fn deliver(&mut self, owed: &OwedLetters) -> Result<(), Refusal> {
         if let Some(pending_batch) = &owed.pending_batch {
             return self.repeat(owed, pending_batch).await;
         }
@@ -114,7 +114,7 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
         Ok(())
     }
 
-    async fn repeat(&self, owed: &Owed, pending_batch: &PendingBatch) -> Result<(), Refusal> {
+    async fn repeat(&self, owed: &OwedLetters, pending_batch: &PendingBatch) -> Result<(), Refusal> {
         let target = owed.catalog.part(pending_batch.to).filter(|_| !is_in(Bug::PendingBatchNotRepeated));
         let Some((topic, _)) = target else {
             return self.report(owed, LetterReport::Refused(pending_batch.producer)).await;
@@ -124,14 +124,19 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
         self.send(owed, pending_batch, packed, &settings).await
     }
 
-    async fn pack(&self, owed: &Owed, runs: &[DeadRun], settings: &LogSettings) -> Result<Packing, Refusal> {
+    async fn pack(
+        &self,
+        owed: &OwedLetters,
+        runs: &[DeadRun],
+        settings: &LogSettings,
+    ) -> Result<LetterPacker, Refusal> {
         let allowed = usize::try_from(settings.max_message_bytes.min(settings.segment_bytes)).unwrap_or(0);
-        let envelope = Envelope {
+        let envelope = LetterEnvelope {
             max_bytes: allowed.min(self.max_batch_bytes),
-            keys: if settings.cleanup.compacts() { Keys::Needed } else { Keys::Optional },
+            keys: if settings.cleanup.compacts() { KeyRule::Needed } else { KeyRule::Optional },
             is_repeated: owed.pending_batch.is_some(),
         };
-        let mut packing = Packing::new(owed.origin.clone(), runs, envelope);
+        let mut packing = LetterPacker::new(owed.origin.clone(), runs, envelope);
         if owed.config.as_ref().is_some_and(|config| config.copies) {
             return self.calls.pack(owed.key.part, packing).await;
         }
@@ -143,21 +148,22 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
 
     async fn send(
         &self,
-        owed: &Owed,
+        owed: &OwedLetters,
         pending_batch: &PendingBatch,
-        packed: Packing,
+        packed: LetterPacker,
         settings: &LogSettings,
     ) -> Result<(), Refusal> {
         let PendingBatch { to, producer, .. } = *pending_batch;
         let wall_ms = self.calls.wall_ms();
         let records = packed.letters;
         let letters =
-            build::Batch { producer: (producer.id, producer.epoch, 0), transactional: false, wall_ms, records };
+            build::BatchToWrite { producer: (producer.id, producer.epoch, 0), transactional: false, wall_ms, records };
         let bytes = letters.encode().ok_or(Refusal::MessageTooLarge)?;
         drop(letters);
-        let header = Header::read(&bytes).ok_or(Refusal::CorruptMessage)?;
+        let header = BatchHeader::read(&bytes).ok_or(Refusal::CorruptMessage)?;
         let timestamp_type = settings.timestamp_type;
-        let batch = Batch { header, bytes, id: None, durable: true, timestamp_type, protocol: TxnProtocol::Classic };
+        let batch =
+            ValidatedBatch { header, bytes, id: None, durable: true, timestamp_type, protocol: TxnProtocol::Classic };
         match self.calls.append(to, batch).await {
             Ok(()) => self.report(owed, LetterReport::Arrived(producer)).await,
             // Only a client that has used this producer id causes these. A letter may then be written twice, but is not lost.
@@ -168,7 +174,7 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
         }
     }
 
-    async fn create(&self, owed: &Owed, name: String) -> Result<(), Refusal> {
+    async fn create(&self, owed: &OwedLetters, name: String) -> Result<(), Refusal> {
         let configs = vec![(ENABLE_CONFIG.to_owned(), Some("true".to_owned()))];
         match self.calls.create_topic(CreateTopic { configs, ..CreateTopic::by_defaults(&name) }).await {
             // No later attempt could succeed either.
@@ -184,7 +190,7 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
         expect_reply!(Reply::Producer, self.calls.request(init).await?)
     }
 
-    async fn report(&self, owed: &Owed, report: LetterReport) -> Result<(), Refusal> {
+    async fn report(&self, owed: &OwedLetters, report: LetterReport) -> Result<(), Refusal> {
         self.ask(ShareCommand::Letters(owed.key.clone(), report)).await.map(drop)
     }
 

@@ -7,15 +7,15 @@ use oncelog_engine::coordinator::OffsetKey;
 use tokio::sync::watch;
 
 use oncelog_config::Config;
-use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::catalog::CreateTopic;
-use oncelog_engine::group::share::letters::Packing;
+use oncelog_engine::group::share::letters::LetterPacker;
 use oncelog_engine::{PartitionId, Refusal};
 
 use super::{BrokerCalls, DeadLetterWriter, max_batch_bytes};
-use crate::broker::{Batch, Broker};
+use crate::broker::{Broker, ValidatedBatch};
 use crate::messages::{Command, Reply};
-use crate::owners::partition::readable::Readable;
+use crate::owners::partition::readable::ReadableLog;
 use crate::owners::partition::readable::whole_bounds;
 use crate::waiting::futures::blocking;
 
@@ -65,7 +65,7 @@ impl BrokerCalls for OnBroker {
         self.broker.request(command).await
     }
 
-    async fn pack(&self, from: PartitionId, packing: Packing) -> Result<Packing, Refusal> {
+    async fn pack(&self, from: PartitionId, packing: LetterPacker) -> Result<LetterPacker, Refusal> {
         let log = self.broker.reader().readable(from).await?;
         let broker = Arc::clone(&self.broker);
         let max_bytes = self.max_batch_bytes;
@@ -91,7 +91,7 @@ impl BrokerCalls for OnBroker {
         Ok(packed)
     }
 
-    async fn append(&self, to: PartitionId, batch: Batch) -> Result<(), Refusal> {
+    async fn append(&self, to: PartitionId, batch: ValidatedBatch) -> Result<(), Refusal> {
         self.broker.produce(to, batch, None).await.map(drop).map_err(|refused| refused.refusal)
     }
 
@@ -106,7 +106,12 @@ impl BrokerCalls for OnBroker {
 }
 
 /// This function blocks. A record that cannot be read now is an error, so that its letter does not go without it.
-fn copy_records(broker: &Broker, log: &Readable, mut packing: Packing, max_bytes: usize) -> Result<Packing, Refusal> {
+fn copy_records(
+    broker: &Broker,
+    log: &ReadableLog,
+    mut packing: LetterPacker,
+    max_bytes: usize,
+) -> Result<LetterPacker, Refusal> {
     let bounds = whole_bounds(&log.published)?;
     // A batch that is too large is not read again for each of its records.
     let mut passed = bounds.log_start;
@@ -117,7 +122,7 @@ fn copy_records(broker: &Broker, log: &Readable, mut packing: Packing, max_bytes
         let fits = header.filter(|header| header.size().is_some_and(|size| size <= max_bytes));
         let batch = fits.map(|header| broker.reader().read_batch(log, &header)).transpose()?;
         // The batch was validated when it was stored, so only the limit keeps it from being decompressed.
-        packing.add_from(batch.as_ref().and_then(|batch| Contents::of(batch, max_bytes).ok()).as_ref());
+        packing.add_from(batch.as_ref().and_then(|batch| BatchContents::of(batch, max_bytes).ok()).as_ref());
     }
     Ok(packing)
 }

@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use oncelog_engine::{PartitionId, SortedMap};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Phase {
+pub enum CompactionPhase {
     /// Too little is dirty, or it is too young.
     #[default]
     Waiting,
@@ -16,8 +16,8 @@ pub enum Phase {
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Status {
-    pub phase: Phase,
+pub struct CompactionStatus {
+    pub phase: CompactionPhase,
     /// The size of the sealed segments that no pass has cleaned yet.
     pub dirty_bytes: u64,
     /// What the running pass has read.
@@ -29,14 +29,14 @@ pub struct Status {
 
 /// It has an entry for each partition of a compacted topic that the cleaner has looked at.
 #[derive(Debug, Default)]
-pub struct Statuses(Mutex<SortedMap<PartitionId, Status>>);
+pub struct CompactionStatuses(Mutex<SortedMap<PartitionId, CompactionStatus>>);
 
-impl Statuses {
-    pub fn of(&self, part: PartitionId) -> Option<Status> {
+impl CompactionStatuses {
+    pub fn of(&self, part: PartitionId) -> Option<CompactionStatus> {
         self.0.lock().get(&part).copied()
     }
 
-    pub(crate) fn update(&self, part: PartitionId, change: &dyn Fn(Status) -> Status) {
+    pub(crate) fn update(&self, part: PartitionId, change: &dyn Fn(CompactionStatus) -> CompactionStatus) {
         let mut all = self.0.lock();
         let status = all.entry(part).or_default();
         *status = change(*status);

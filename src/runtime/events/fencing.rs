@@ -12,7 +12,7 @@ use oncelog_engine::coordinator::clients::{LastClient, TxnClient};
 use oncelog_engine::{Now, Producer, SortedMap, SortedSet, TransactionalId};
 use oncelog_metrics::{FencingReason, PreviousClient};
 
-use crate::clients::Clients;
+use crate::clients::ClientRegistry;
 
 /// The limit on lines about one id in a window. An ordinary fencing needs two or three: the takeover, and the old
 /// producer's last requests.
@@ -23,7 +23,7 @@ const CHECK_MS: i64 = 1_000;
 
 /// A producer lost its transactional id, or sent a request with an outdated epoch.
 #[derive(Debug, Clone)]
-pub struct Fencing {
+pub struct FencingEvent {
     pub id: TransactionalId,
     pub old: Producer,
     /// The id's current producer id and epoch, which the abort markers also carry.
@@ -37,7 +37,7 @@ pub struct Fencing {
     pub now: Now,
 }
 
-impl Fencing {
+impl FencingEvent {
     /// Whether a new producer took an id with no open transaction. Metrics and traces do not count this as a fencing,
     /// because the previous producer may be long gone.
     pub fn is_idle_takeover(&self) -> bool {
@@ -49,7 +49,7 @@ impl Fencing {
 #[derive(Debug, Default)]
 pub struct ConnectedClients {
     addresses: Mutex<SortedSet<SocketAddr>>,
-    pub clients: Clients,
+    pub clients: ClientRegistry,
     pub(crate) has_had_any: AtomicBool,
     pub(crate) has_had_application: AtomicBool,
     pub(crate) expected: ExpectedProducers,
@@ -136,7 +136,7 @@ impl FencingLog {
     }
 
     /// Classifies the client that held the id before a takeover. Returns `None` if no other client took the id.
-    pub(crate) fn previous(&self, fencing: &Fencing) -> Option<PreviousClient> {
+    pub(crate) fn previous(&self, fencing: &FencingEvent) -> Option<PreviousClient> {
         let old = fencing.old_client.as_ref()?;
         let new = fencing.new_client.as_ref()?;
         if fencing.reason != FencingReason::InitProducerId || old.client == *new {
@@ -152,9 +152,9 @@ impl FencingLog {
     }
 
     /// Logs the fencing, unless the id has reached its rate limit.
-    pub(crate) fn log(&self, fencing: &Fencing, previous: Option<PreviousClient>, trace_id: Option<&str>) {
+    pub(crate) fn log(&self, fencing: &FencingEvent, previous: Option<PreviousClient>, trace_id: Option<&str>) {
         let Some(left_out) = self.admits(&fencing.id, fencing.now) else { return };
-        let Fencing { id, old, new, reason, old_client, new_client, aborts, .. } = fencing;
+        let FencingEvent { id, old, new, reason, old_client, new_client, aborts, .. } = fencing;
         let old_client = old_client.as_ref().map(|last| &*last.client);
         let name = |client: Option<&TxnClient>| client.and_then(|client| client.client_id.clone());
         let address = |client: Option<&TxnClient>| client.map(|client| client.address.clone());
@@ -276,7 +276,16 @@ mod tests {
             let (was, now) = (Producer { id: 1, epoch: 0 }, Now::default());
             let id = TransactionalId::from("id");
             let (old_client, new_client) = (Some(old), Some(new));
-            fencings.previous(&Fencing { id, old: was, new: was, reason, old_client, new_client, aborts: false, now })
+            fencings.previous(&FencingEvent {
+                id,
+                old: was,
+                new: was,
+                reason,
+                old_client,
+                new_client,
+                aborts: false,
+                now,
+            })
         };
         let taken = |old, new| previous(FencingReason::InitProducerId, old, new);
         let (here, there) = (client("a", "10.0.0.1:5000"), client("a", "10.0.0.2:5000"));

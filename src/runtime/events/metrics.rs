@@ -7,13 +7,15 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use oncelog_config::Durability;
-use oncelog_engine::coordinator::dead_letters::Buried;
+use oncelog_engine::coordinator::dead_letters::BuriedRecords;
 use oncelog_engine::group::share::DeadRun;
 use oncelog_engine::txn::end::{EndCause, MarkerState, PendingMarkers};
 use oncelog_engine::{Now, Outcome, PartitionId, Refusal, SortedMap};
-use oncelog_metrics::{EndReason, FencingReason, GivenUpFate, Invariant, MarkerError, MarkerResult, Metrics, Phase};
+use oncelog_metrics::{
+    CommitPhase, EndReason, FencingReason, GivenUpFate, InvariantLabel, MarkerError, MarkerResult, Metrics,
+};
 
-use super::{Decision, Event};
+use super::{Event, TxnDecision};
 use crate::messages::MarkerStatus;
 
 /// The timers of the decisions with pending markers, by decision id. Only the coordinator's events take the lock, so it
@@ -39,7 +41,7 @@ impl PhaseTimer {
         *self.completed_mono_ms.get_or_insert_with(|| {
             let markers_ms = now.mono_ms.saturating_sub(self.decided_mono_ms);
             if self.open_ms.is_some() {
-                metrics.phase(Phase::Markers, millis(markers_ms));
+                metrics.phase(CommitPhase::Markers, millis(markers_ms));
             }
             let total = self.open_ms.map(|open_ms| millis(open_ms.saturating_add(markers_ms)));
             metrics.transaction_completed(self.outcome, self.reason, total);
@@ -52,8 +54,10 @@ impl PhaseTimer {
 #[inline(always)]
 pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>) {
     match *event {
-        Event::Decided { decision: Decision { decision_id, outcome, cause, open_ms, sealing_ms, now, .. }, .. } => {
-            metrics.phase(Phase::Prepare, millis(sealing_ms));
+        Event::Decided {
+            decision: TxnDecision { decision_id, outcome, cause, open_ms, sealing_ms, now, .. }, ..
+        } => {
+            metrics.phase(CommitPhase::Prepare, millis(sealing_ms));
             let reason = end_reason(cause);
             if let Some(decision_id) = decision_id {
                 timers.lock().insert(decision_id, PhaseTimer::new(outcome, reason, Some(open_ms), now.mono_ms));
@@ -67,7 +71,7 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
         Event::EntryDropped { .. } => metrics.history_entry_dropped(),
         Event::DeliveriesEnded { tally } => metrics.deliveries_ended(tally),
         Event::GivenUp(ref given_up) => {
-            let (_, Buried { runs, dropped }) = &**given_up;
+            let (_, BuriedRecords { runs, dropped }) = &**given_up;
             let fate = if dropped.is_some() { GivenUpFate::Dropped } else { GivenUpFate::DeadLetter };
             metrics.records_given_up(fate, DeadRun::records(runs).unsigned_abs());
         }
@@ -79,7 +83,7 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
         Event::Finished { decision_id, all_synced: true, now, .. } => {
             let Some(mut timer) = timers.lock().remove(&decision_id) else { return };
             let completed_mono_ms = timer.complete(metrics, now);
-            metrics.phase(Phase::Complete, millis(now.mono_ms.saturating_sub(completed_mono_ms)));
+            metrics.phase(CommitPhase::Complete, millis(now.mono_ms.saturating_sub(completed_mono_ms)));
         }
         Event::FoundDecided { decision_id, pending } => {
             let timer = PhaseTimer::new(pending.outcome, EndReason::Failover, None, pending.since_mono_ms);
@@ -97,7 +101,7 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
         }
         Event::CommitLost(_) => metrics.commit_lost(),
         Event::Orphan { durability: Durability::Strict, .. } => {
-            metrics.invariant_violated(Invariant::OrphanTransaction)
+            metrics.invariant_violated(InvariantLabel::OrphanTransaction)
         }
         Event::StaleCoordinator { .. } => metrics.fenced(FencingReason::StaleCoordinatorEpoch),
         Event::UnguardedOffsets { .. } => metrics.unguarded_offsets(),

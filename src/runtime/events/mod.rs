@@ -1,12 +1,12 @@
-//! The event stream. An owner calls [`Events::emit`] once at each point of a transaction's life, and for a few other
+//! The event stream. An owner calls [`EventReaders::emit`] once at each point of a transaction's life, and for a few other
 //! things that operators need to know. No decision depends on an event.
 //!
 //! The stream has four readers, which run on the emitting thread:
 //!
 //! - Metrics, including the phase timing: `events/metrics.rs`.
-//! - Log lines: `Events::log` in this file.
+//! - Log lines: `EventReaders::log` in this file.
 //! - Traces, if enabled: [`TxnTracer`], implemented in `telemetry`.
-//! - The console's pages, if enabled: [`Timelines`].
+//! - The console's pages, if enabled: [`TxnTimelines`].
 
 pub mod compaction;
 pub mod fencing;
@@ -21,24 +21,24 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use oncelog_config::Durability;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::coordinator::clients::TxnClient;
-use oncelog_engine::coordinator::dead_letters::Buried;
-use oncelog_engine::coordinator::overtaking::Overtaking;
-use oncelog_engine::coordinator::unfinished::Numbered;
-use oncelog_engine::group::share::letters::Origin;
-use oncelog_engine::group::share::{Cause, DeadRun, Tally};
-use oncelog_engine::group::{Departure, DepartureReason};
-use oncelog_engine::pauses::{Pause, PauseCause};
+use oncelog_engine::coordinator::dead_letters::BuriedRecords;
+use oncelog_engine::coordinator::overtaking::OvertakingCommit;
+use oncelog_engine::coordinator::unfinished::NumberedTxn;
+use oncelog_engine::group::share::letters::LetterOrigin;
+use oncelog_engine::group::share::{DeadRun, DeliveryTally, GiveUpCause};
+use oncelog_engine::group::{DepartureReason, MemberDeparture};
+use oncelog_engine::pauses::{BrokerPause, PauseCause};
 use oncelog_engine::txn::end::{EndCause, PendingMarkers};
-use oncelog_engine::txn::{Addition, Ongoing};
+use oncelog_engine::txn::{OngoingTxn, TxnAddition};
 use oncelog_engine::{
     GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedSet, TopicName, TransactionalId,
 };
 use oncelog_metrics::{Metrics, PreviousClient, SequenceError};
 
-use crate::events::fencing::{ConnectedClients, Fencing, FencingLog};
-use crate::events::timelines::Timelines;
+use crate::events::fencing::{ConnectedClients, FencingEvent, FencingLog};
+use crate::events::timelines::TxnTimelines;
 use crate::events::warnings::WarningLog;
 use crate::messages::MarkerStatus;
 
@@ -53,12 +53,12 @@ pub(crate) const MAX_NAMED_PARTITIONS: usize = 256;
 /// are queued until a commit own their data, and the others borrow it.
 #[derive(Debug, Clone)]
 pub enum Event<'a> {
-    /// A transaction's first addition is stored. Emitted only if [`Events::is_recorded`].
+    /// A transaction's first addition is stored. Emitted only if [`EventReaders::is_recorded`].
     Begun { number: u64, id: TransactionalId, producer: Producer, now: Now },
-    /// Partitions, a group or offsets of a group were added. Emitted only if [`Events::has_timelines`].
-    Added { producer: Producer, addition: Addition, offsets: Box<[(PartitionId, Offset)]> },
+    /// Partitions, a group or offsets of a group were added. Emitted only if [`EventReaders::has_timelines`].
+    Added { producer: Producer, addition: TxnAddition, offsets: Box<[(PartitionId, Offset)]> },
     /// These batches are in the partition's file, at the offsets in their headers. Not all are transactional.
-    BatchesAppended { part: PartitionId, batches: &'a [Header] },
+    BatchesAppended { part: PartitionId, batches: &'a [BatchHeader] },
     /// A seal attempt has started, or a request that fences the producer has joined it.
     EndRequested { number: u64, outcome: Outcome, cause: EndCause },
     /// All of the transaction's records in this partition are on disk, or the partition was deleted.
@@ -66,7 +66,7 @@ pub enum Event<'a> {
     /// The seal attempt led to no decision, because the disk was full or the transaction was no longer open.
     SealAttemptAbandoned { number: u64 },
     /// The decision is stored, but may not be flushed yet. `named` is empty unless the transaction is traced.
-    Decided { id: &'a TransactionalId, decision: Decision, named: &'a [NamedPartition] },
+    Decided { id: &'a TransactionalId, decision: TxnDecision, named: &'a [NamedPartition] },
     /// A partition has received the request for its marker.
     MarkerRequested { decision_id: u64, part: PartitionId },
     /// The marker is in the partition's file.
@@ -79,17 +79,17 @@ pub enum Event<'a> {
     Finished { number: u64, decision_id: u64, all_synced: bool, now: Now },
 
     /// A transaction was open at startup. This takes the place of `Begun`.
-    FoundOpen { id: &'a TransactionalId, producer: Producer, ongoing: &'a Ongoing },
+    FoundOpen { id: &'a TransactionalId, producer: Producer, ongoing: &'a OngoingTxn },
     /// Startup could not complete a decision of an earlier process.
     FoundDecided { decision_id: u64, pending: &'a PendingMarkers },
     /// Startup has completed a decision of an earlier process.
     CompletedAtStartup { outcome: Outcome },
     /// A reset has deleted an open transaction. Its timeline shows it as an operator's abort.
     Discarded { number: u64 },
-    /// A producer lost its id or used an old epoch. `previous` comes from [`Events::previous_client`].
-    Fenced { fencing: &'a Fencing, previous: Option<PreviousClient> },
+    /// A producer lost its id or used an old epoch. `previous` comes from [`EventReaders::previous_client`].
+    Fenced { fencing: &'a FencingEvent, previous: Option<PreviousClient> },
     /// A commit has arrived after a timeout or an operator had aborted its transaction.
-    CommitLost(Numbered),
+    CommitLost(NumberedTxn),
     /// A commit was refused because a restore had aborted its transaction.
     CommitAfterRestore { id: TransactionalId, now: Now },
     /// A log held an open transaction unknown to the coordinator. With relaxed durability a power cut can cause this.
@@ -102,7 +102,7 @@ pub enum Event<'a> {
     UnguardedOffsets { id: TransactionalId, group: GroupId },
     /// A member's plain commit has overtaken the transaction of `client`. Only a group's first one is logged.
     Overtaken {
-        overtaking: &'a Overtaking,
+        overtaking: &'a OvertakingCommit,
         topic: &'a TopicName,
         index: i32,
         client: Option<&'a TxnClient>,
@@ -113,16 +113,16 @@ pub enum Event<'a> {
     /// An idle transactional id was removed.
     IdExpired { id: TransactionalId },
     /// A member left its group or was removed from it.
-    MemberLost { group: GroupId, departure: Departure },
+    MemberLost { group: GroupId, departure: MemberDeparture },
     /// Records of a share group were acknowledged or taken back.
-    DeliveriesEnded { tally: Tally },
+    DeliveriesEnded { tally: DeliveryTally },
     /// Records that a share group has given up are in its dead-letter topic, or are dropped.
-    GivenUp(Box<(Origin, Buried)>),
+    GivenUp(Box<(LetterOrigin, BuriedRecords)>),
 }
 
 /// A stored decision to commit or abort transaction `number`.
 #[derive(Debug, Clone, Copy)]
-pub struct Decision {
+pub struct TxnDecision {
     pub number: u64,
     /// `None` if no marker is needed. The transaction is then finished, and no further event follows.
     pub decision_id: Option<u64>,
@@ -156,18 +156,18 @@ pub trait TxnTracer: Send + Sync {
 
 /// The readers of the event stream. All clones share them.
 #[derive(Clone)]
-pub struct Events {
+pub struct EventReaders {
     metrics: Arc<Metrics>,
     timers: Arc<metrics::PhaseTimers>,
     warnings: Arc<WarningLog>,
     fencings: Arc<FencingLog>,
     tracer: Option<Arc<dyn TxnTracer>>,
-    timelines: Option<Arc<Timelines>>,
+    timelines: Option<Arc<TxnTimelines>>,
     /// The groups whose unguarded offsets have been logged. Each is logged once.
     unguarded: Arc<Mutex<SortedSet<GroupId>>>,
 }
 
-impl Events {
+impl EventReaders {
     pub fn new(metrics: Arc<Metrics>) -> Self {
         let (timers, warnings, fencings, unguarded) = Default::default();
         Self { metrics, timers, warnings, fencings, tracer: None, timelines: None, unguarded }
@@ -185,11 +185,11 @@ impl Events {
     }
 
     #[must_use]
-    pub fn with_timelines(self, timelines: Option<Arc<Timelines>>) -> Self {
+    pub fn with_timelines(self, timelines: Option<Arc<TxnTimelines>>) -> Self {
         Self { timelines, ..self }
     }
 
-    pub(crate) fn paused(&self, Pause { cause, duration_ms }: Pause) {
+    pub(crate) fn paused(&self, BrokerPause { cause, duration_ms }: BrokerPause) {
         self.metrics.paused(cause);
         let why = match cause {
             PauseCause::Process => "its process did not run, or waited for the disk",
@@ -248,7 +248,7 @@ impl Events {
     }
 
     /// Classifies the client that held the id before a takeover. Returns `None` if no other client took the id.
-    pub(crate) fn previous_client(&self, fencing: &Fencing) -> Option<PreviousClient> {
+    pub(crate) fn previous_client(&self, fencing: &FencingEvent) -> Option<PreviousClient> {
         self.fencings.previous(fencing)
     }
 
@@ -268,7 +268,7 @@ impl Events {
     fn log(&self, event: &Event<'_>) {
         match event {
             Event::Decided { id, decision, .. } if decision.cause != EndCause::Client => {
-                let Decision { outcome, cause, open_ms, .. } = decision;
+                let TxnDecision { outcome, cause, open_ms, .. } = decision;
                 let trace_id = self.trace_id(id);
                 tracing::info!(
                     transactional_id = id.as_str(),
@@ -289,13 +289,13 @@ impl Events {
             Event::Fenced { fencing, previous } => {
                 self.fencings.log(fencing, *previous, self.trace_id(&fencing.id).as_deref());
             }
-            Event::CommitLost(Numbered { number, txn }) if txn.has_offsets => tracing::info!(
+            Event::CommitLost(NumberedTxn { number, txn }) if txn.has_offsets => tracing::info!(
                 transactional_id = txn.id.as_str(),
                 number,
                 "a commit was refused, because a timeout or an operator had aborted its transaction. It carried offsets, so \
                  its application most likely reads its input again"
             ),
-            Event::CommitLost(Numbered { number, txn }) => tracing::warn!(
+            Event::CommitLost(NumberedTxn { number, txn }) => tracing::warn!(
                 transactional_id = txn.id.as_str(),
                 number,
                 partitions = txn.parts.len(),
@@ -367,7 +367,10 @@ impl Events {
 }
 
 /// A member that leaves is routine. One that is removed gets a warning, because it may have half-processed records.
-fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, members_left }: &Departure) {
+fn log_member_lost(
+    group: &GroupId,
+    MemberDeparture { member, reason: why, silent_ms, members_left }: &MemberDeparture,
+) {
     let group = group.as_str();
     let member_id = member.id.as_str();
     let instance_id = member.instance.as_ref().map(|id| id.as_str());
@@ -405,11 +408,14 @@ fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, 
 }
 
 /// This line is the only trace of the records, so it has no rate limit of its own.
-fn log_dropped(Origin { group, topic, partition, .. }: &Origin, Buried { runs, dropped }: &Buried) {
+fn log_dropped(
+    LetterOrigin { group, topic, partition, .. }: &LetterOrigin,
+    BuriedRecords { runs, dropped }: &BuriedRecords,
+) {
     let Some(why) = dropped else { return };
     let group = group.as_str();
     let topic = topic.as_str();
-    for cause in [Cause::Rejected, Cause::Exhausted] {
+    for cause in [GiveUpCause::Rejected, GiveUpCause::Exhausted] {
         let runs: Vec<DeadRun> = runs.iter().filter(|run| run.cause == cause).cloned().collect();
         let range = |run: &DeadRun| match (run.offsets.start, run.offsets.end - 1) {
             (first, last) if first == last => first.to_string(),

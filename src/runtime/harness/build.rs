@@ -10,34 +10,34 @@ use oncelog_clock::Clock;
 use oncelog_cluster::{ClusterDisk, ClusterRows};
 use oncelog_config::{Config, Durability};
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::catalog::{BrokerLevels, Case, Catalog, Defaults, Replication};
+use oncelog_engine::catalog::{BrokerLevels, Catalog, NameCase, ReplicationPolicy, TopicDefaults};
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::coordinator::rows::PartitionRow;
-use oncelog_engine::coordinator::{CoordinatorLimits, Portions};
+use oncelog_engine::coordinator::{CoordinatorLimits, JobPortions};
 use oncelog_engine::log::segments::partition_dir;
-use oncelog_engine::log::{Incarnations, Retention, SegmentSettings};
+use oncelog_engine::log::{Incarnations, RetentionLimits, SegmentSettings};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Now, PartitionId, SortedMap};
 use oncelog_metrics::Metrics;
-use oncelog_store::Sizes;
 use oncelog_store::StoreError;
+use oncelog_store::StoreSizes;
 use oncelog_store::disk::Disk;
 use oncelog_store::journal::{self, Journal};
 use oncelog_store::mem_disk::MemDisk;
-use oncelog_store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, WalFile};
+use oncelog_store::meta::{BootFacts, CacheTrust, CoordinatorStore, DirContents, MetaDb, WalFile};
 
 use super::store::{Buggy, FakeDb};
 use super::{Db, Harness, HarnessPartition};
-use crate::events::Events;
+use crate::events::EventReaders;
 use crate::messages::{CoordinatorMessage, Outgoing, PartitionConfig, PartitionMessage};
 use crate::owners::coordinator::{Coordinator, CoordinatorSettings};
 use crate::owners::group_commit::{CommitStorage, FlushRows, GroupCommit};
 use crate::owners::partition::load::PartitionSource;
 use crate::owners::partition::{PartitionSettings, RECOVERY_POINT_BYTES, UnverifiedTotal};
-use crate::recovery::startup::{DataDir, Recovered, Recovery, RowStore, replay_journal};
-use crate::scheduler::partitions::Partitions;
+use crate::recovery::startup::{DataDir, RecoveredState, RecoveryInputs, RowStore, replay_journal};
+use crate::scheduler::partitions::PartitionTable;
 use oncelog_store::os_disk::OsDisk;
-use oncelog_store::space::{Space, SpaceLimits};
+use oncelog_store::space::{DiskSpace, SpaceLimits};
 use oncelog_store::this_boot;
 
 #[derive(Debug, Clone, Copy)]
@@ -50,9 +50,9 @@ pub struct HarnessOptions {
     pub segment_bytes: u32,
     pub recovery_point_bytes: u64,
     pub limits: SpaceLimits,
-    pub portions: Portions,
+    pub portions: JobPortions,
     /// Those of the disk that the harness creates.
-    pub sizes: Sizes,
+    pub sizes: StoreSizes,
     /// It follows from the harness's [`Db`].
     pub is_cluster: bool,
     /// Its entries wait for ever unless the test runs a writer.
@@ -75,8 +75,8 @@ impl Default for HarnessOptions {
             segment_bytes: 1 << 20,
             recovery_point_bytes: RECOVERY_POINT_BYTES,
             limits: SpaceLimits::OFF,
-            portions: Portions { rows_per_commit: 3, ..Portions::default() },
-            sizes: Sizes { threads: 1, ..Sizes::REAL },
+            portions: JobPortions { rows_per_commit: 3, ..JobPortions::default() },
+            sizes: StoreSizes { threads: 1, ..StoreSizes::REAL },
             is_cluster: false,
             history: HistorySetting::Off,
         }
@@ -166,7 +166,7 @@ impl Harness {
     }
 
     /// Runs recovery, and returns the owners to a caller that schedules them. The harness must have none.
-    pub fn recover(&mut self, clean: bool) -> Result<(Partitions, Coordinator), StoreError> {
+    pub fn recover(&mut self, clean: bool) -> Result<(PartitionTable, Coordinator), StoreError> {
         // The monotonic clock's zero is the process's start.
         self.now.mono_ms = 0;
         if let Db::Cluster { take_over, writer } = &mut self.db {
@@ -183,17 +183,17 @@ impl Harness {
         let clean = data_dir.boot.clean;
         let disk = Arc::clone(&data_dir.disk);
         let options = self.options;
-        let recovery = Recovery {
+        let recovery = RecoveryInputs {
             config: Arc::new(config(&options)),
             clock: Clock::manual(self.now.wall_ms),
-            events: Events::new(METRICS.with(Arc::clone)),
+            events: EventReaders::new(METRICS.with(Arc::clone)),
             defaults: coordinator_settings(&options, self.incarnation).topics,
             limits: CoordinatorLimits { portions: options.portions, ..CoordinatorLimits::default() },
             wrap_store: Box::new(|store, rows| self.wrapped(store, rows)),
             source: &|catalog, row| Some(PartitionSource { clean, ..source(&disk, &options, catalog, row)? }),
             busy_pause: Duration::ZERO,
         };
-        let Recovered { state, store, settings, partitions, part_settings, .. } = recovery.run(data_dir)?;
+        let RecoveredState { state, store, settings, partitions, part_settings, .. } = recovery.run(data_dir)?;
         self.part_settings = part_settings;
         self.catalog = Arc::clone(state.stored_catalog());
         self.commits().confirm_sent()?;
@@ -215,10 +215,15 @@ impl Harness {
     /// Opens the coordinator's store.
     fn open_data_dir(&mut self, clean: bool) -> Result<DataDir, StoreError> {
         let disk = self.log_disk();
-        let space = Arc::new(Space::new(Arc::clone(&disk), self.options.limits));
+        let space = Arc::new(DiskSpace::new(Arc::clone(&disk), self.options.limits));
         let starts = Incarnations::up_to(self.incarnation);
-        let boot =
-            Boot { starts, clean, found: DirContents::Data, cluster_id: String::new(), cache: CacheTrust::Verified };
+        let boot = BootFacts {
+            starts,
+            clean,
+            found: DirContents::Data,
+            cluster_id: String::new(),
+            cache: CacheTrust::Verified,
+        };
         let wall_ms = self.now.wall_ms;
         let local = |store| RowStore::Local { store, journal_id: new_journal_id() };
         let (rows, boot) = match &mut self.db {
@@ -236,7 +241,7 @@ impl Harness {
             }
             Db::Cluster { writer, .. } => {
                 let (store, rows, starts) = ClusterRows::open(writer.as_ref().expect("a leader"))?;
-                (RowStore::Cluster(store, Box::new(rows)), Boot { starts, clean: false, ..boot })
+                (RowStore::Cluster(store, Box::new(rows)), BootFacts { starts, clean: false, ..boot })
             }
         };
         Ok(DataDir {
@@ -319,9 +324,9 @@ fn new_journal_id() -> u64 {
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
-fn open_meta(disk: impl Disk + 'static, root: &Path, wall_ms: i64) -> Result<(Meta, Boot, WalFile), StoreError> {
+fn open_meta(disk: impl Disk + 'static, root: &Path, wall_ms: i64) -> Result<(MetaDb, BootFacts, WalFile), StoreError> {
     let disk: Arc<dyn Disk> = Arc::new(disk);
-    Meta::open(&disk, root, "cluster", wall_ms)
+    MetaDb::open(&disk, root, "cluster", wall_ms)
 }
 
 fn log_settings(options: &HarnessOptions) -> SegmentSettings {
@@ -333,7 +338,7 @@ fn log_settings(options: &HarnessOptions) -> SegmentSettings {
     }
 }
 
-pub(crate) fn log_config(options: &HarnessOptions, retention: Option<Retention>) -> PartitionConfig {
+pub(crate) fn log_config(options: &HarnessOptions, retention: Option<RetentionLimits>) -> PartitionConfig {
     PartitionConfig { log: log_settings(options), timestamp_type: TimestampType::CreateTime, retention }
 }
 
@@ -362,7 +367,7 @@ pub fn source(
 /// Settings for partitions that have neither a journal nor a coordinator.
 pub fn part_settings(options: &HarnessOptions, starts: &Incarnations, disk: &MemDisk) -> PartitionSettings {
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
-    let space = Arc::new(Space::new(Arc::clone(&disk), options.limits));
+    let space = Arc::new(DiskSpace::new(Arc::clone(&disk), options.limits));
     let storage = CommitStorage {
         disk,
         space: Arc::clone(&space),
@@ -378,7 +383,7 @@ pub fn part_settings(options: &HarnessOptions, starts: &Incarnations, disk: &Mem
         unverified: Arc::default(),
         producers: Arc::default(),
         commits: Arc::new(GroupCommit::new(Journal::default(), storage, Clock::manual(0), METRICS.with(Arc::clone))),
-        events: Events::new(METRICS.with(Arc::clone)),
+        events: EventReaders::new(METRICS.with(Arc::clone)),
         space,
         backups: Arc::default(),
         this_boot: Arc::default(),
@@ -406,12 +411,12 @@ fn config(options: &HarnessOptions) -> Config {
 }
 
 pub fn coordinator_settings(options: &HarnessOptions, incarnation: i32) -> CoordinatorSettings {
-    let topics = Defaults {
+    let topics = TopicDefaults {
         has_history: true,
-        case: Case::Distinguished,
+        case: NameCase::Distinguished,
         partitions: 1,
         node_id: 1,
-        replication: Replication::Refuse,
+        replication: ReplicationPolicy::Refuse,
         levels: BrokerLevels::default(),
     };
     CoordinatorSettings::new(&config(options), incarnation, topics)

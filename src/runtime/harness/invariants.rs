@@ -6,12 +6,12 @@ use oncelog_engine::{Offset, Outcome, PartitionId, Producer, SortedMap, SortedSe
 
 use super::Harness;
 use crate::owners::coordinator::CoordinatorTurn;
-use crate::owners::partition::published::{Availability, Published};
+use crate::owners::partition::published::{Availability, PartitionView};
 
 /// Everything that readers have seen. It must not change within a run, and its durable part must survive restarts.
 #[derive(Debug, Default)]
 pub struct SeenByReaders {
-    views: SortedMap<PartitionId, Published>,
+    views: SortedMap<PartitionId, PartitionView>,
     /// Every offset that readers were given, with what was there.
     given: SortedMap<(PartitionId, Offset), Vec<u8>>,
     /// Where each producer's batch was, whether or not it is still there.

@@ -17,24 +17,24 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use oncelog_cluster::Writer;
+use oncelog_cluster::LeaderWriter;
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::segments::partition_dir;
-use oncelog_engine::pauses::{COUNTED_MS, PauseCause, Stall};
+use oncelog_engine::pauses::{BrokerStall, COUNTED_MS, PauseCause};
 use oncelog_engine::{Now, Offset, PartitionId, ReplyTo, SortedMap};
 use oncelog_store::disk::Disk;
-use oncelog_store::journal::{Frame, Settlement};
+use oncelog_store::journal::{JournalFrame, JournalSettlement};
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 use oncelog_store::meta::{CoordinatorStore, WalFile};
 use oncelog_store::{StoreError, this_boot};
 
 use crate::messages::{CatalogUpdate, CoordinatorMessage, Outgoing, PartitionMessage, Reply};
 use crate::owners::coordinator::Coordinator;
-use crate::owners::partition::lifecycle::Lifecycle;
+use crate::owners::partition::lifecycle::PartitionLifecycle;
 use crate::owners::partition::ownerless::reply_gone;
-use crate::owners::partition::published::{Published, SharedPartition};
+use crate::owners::partition::published::{PartitionView, SharedPartition};
 use crate::owners::partition::{PartitionOwner, PartitionSettings, PendingFlush};
 use build::{HarnessOptions, HistorySetting};
 use store::FakeDb;
@@ -54,10 +54,10 @@ pub enum Db {
     /// SQLite on the simulated disk. `mount` returns the path under which SQLite finds that disk.
     Simulated { mount: fn(&MemDisk) -> PathBuf, wal: Option<WalFile> },
     /// Cluster mode. Every start is a take-over, which yields the new leader's writer and its cache.
-    Cluster { take_over: TakeOver, writer: Option<Arc<Writer>> },
+    Cluster { take_over: TakeOver, writer: Option<Arc<LeaderWriter>> },
 }
 
-pub type TakeOver = std::rc::Rc<dyn Fn(Now) -> (Arc<Writer>, MemDisk)>;
+pub type TakeOver = std::rc::Rc<dyn Fn(Now) -> (Arc<LeaderWriter>, MemDisk)>;
 
 /// Puts something between the coordinator and its store, given the rows that the run has loaded.
 pub type WrapStore =
@@ -65,7 +65,7 @@ pub type WrapStore =
 
 /// A partition with its mailbox and its pending flush.
 pub struct HarnessPartition {
-    pub lifecycle: Lifecycle,
+    pub lifecycle: PartitionLifecycle,
     pub shared: Arc<SharedPartition>,
     pub mailbox: VecDeque<PartitionMessage>,
     pub sync: Option<PendingFlush>,
@@ -82,9 +82,9 @@ pub struct Harness {
     pub wrap_store: Option<WrapStore>,
     pub owner: Option<Coordinator>,
     /// The group that the journal's writer has taken and not written yet.
-    pub frame: Option<Frame>,
+    pub frame: Option<JournalFrame>,
     /// The settlement that the settler has taken and not flushed yet.
-    pub settlement: Option<Settlement>,
+    pub settlement: Option<JournalSettlement>,
     /// The number of the coordinator's last commit.
     pub written: u64,
     pub part_settings: PartitionSettings,
@@ -218,7 +218,7 @@ impl Harness {
 
     /// Advances the clock by a time in which the process is stopped. No timer may lose more of it than a stall may cost.
     pub fn stand_still(&mut self, ms: i64) {
-        let stall = Stall { cause: PauseCause::Process, since_mono_ms: self.now.mono_ms };
+        let stall = BrokerStall { cause: PauseCause::Process, since_mono_ms: self.now.mono_ms };
         self.advance(ms);
         let Some(owner) = self.owner.as_mut() else { return };
         let deadline = owner.deadline_mono_ms();
@@ -326,7 +326,8 @@ impl Harness {
                 build::source(&self.log_disk(), &self.options, &update.catalog, row).expect("its topic is in the news");
             let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.part_settings)));
             self.incarnation = self.incarnation.max(shared.leader_epoch);
-            let lifecycle = Lifecycle::unloaded(*part, source, self.part_settings.clone(), Arc::clone(&shared));
+            let lifecycle =
+                PartitionLifecycle::unloaded(*part, source, self.part_settings.clone(), Arc::clone(&shared));
             self.parts.insert(*part, HarnessPartition { lifecycle, shared, mailbox: VecDeque::new(), sync: None });
         }
         for part in &update.deleted {
@@ -360,7 +361,7 @@ impl Harness {
         &self.owner.as_ref().expect("an owner").state
     }
 
-    pub fn published(&self, part: PartitionId) -> Published {
+    pub fn published(&self, part: PartitionId) -> PartitionView {
         self.parts.get(&part).expect("a partition").shared.published()
     }
 

@@ -5,16 +5,16 @@
 use bytes::Bytes;
 
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
-use oncelog_engine::batch::{Header, marker};
+use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::{BatchHeader, marker};
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::coordinator::describe::TxnDescription;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::group::{GroupReply, JoinRequest, JoinVersion, SyncRequest};
-use oncelog_engine::log::Retention;
+use oncelog_engine::log::RetentionLimits;
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::txn::{Addition, ConsumerOffset};
+use oncelog_engine::txn::{ConsumerOffset, TxnAddition};
 use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
     TransactionalId,
@@ -25,14 +25,14 @@ use oncelog_store::meta::CoordinatorStore;
 use super::build::log_config;
 use super::{Db, FakeDb, Harness};
 use crate::messages::{
-    Append, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, Produced, Reply, StageOffsets,
-    StateQuery, TopicKey,
+    AppendRequest, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, ProducedBatch, Reply,
+    StageOffsets, StateQuery, TopicKey,
 };
 
 /// One batch, as a reader finds it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadBatch {
-    pub header: Header,
+    pub header: BatchHeader,
     /// For a marker, how the transaction ended.
     pub marker: Option<Outcome>,
     /// The records' bytes.
@@ -91,12 +91,12 @@ impl Harness {
     }
 
     pub fn send_add(&mut self, name: &str, producer: Producer, parts: &[PartitionId]) -> ReplyTo {
-        let addition = Addition::of_parts(parts.iter().copied());
+        let addition = TxnAddition::of_parts(parts.iter().copied());
         self.send(Command::Add { id: id(name), producer, addition, client: None, is_implicit: false })
     }
 
     pub fn send_add_group(&mut self, name: &str, producer: Producer, of: &str) -> ReplyTo {
-        let addition = Addition::Group(group(of));
+        let addition = TxnAddition::Group(group(of));
         self.send(Command::Add { id: id(name), producer, addition, client: None, is_implicit: false })
     }
 
@@ -147,7 +147,7 @@ impl Harness {
     /// Sends a transactional batch of one record.
     pub fn send_produce(&mut self, name: &str, (producer, sequence): BatchId, part: PartitionId) -> ReplyTo {
         let value = format!("{name} {} {} {sequence}", producer.id, producer.epoch);
-        let header = Header {
+        let header = BatchHeader {
             attributes: 0x10,
             producer_id: producer.id,
             producer_epoch: producer.epoch,
@@ -162,17 +162,18 @@ impl Harness {
         self.send_append(header(1), None, value, part)
     }
 
-    pub fn send_append(&mut self, header: Header, name: Option<&str>, value: &str, part: PartitionId) -> ReplyTo {
-        let batch = assemble(&header, &encode(&[Entry { value: Some(value.into()), ..Entry::default() }]));
+    pub fn send_append(&mut self, header: BatchHeader, name: Option<&str>, value: &str, part: PartitionId) -> ReplyTo {
+        let batch =
+            assemble(&header, &encode(&[SampleRecord { value: Some(value.into()), ..SampleRecord::default() }]));
         self.send_batch(Bytes::from(batch), name, part)
     }
 
     pub fn send_batch(&mut self, batch: Bytes, name: Option<&str>, part: PartitionId) -> ReplyTo {
         let to = self.next_reply_to();
-        let append = Append {
+        let append = AppendRequest {
             origin: None,
             to: Some(to),
-            header: Header::read(&batch).expect("a batch"),
+            header: BatchHeader::read(&batch).expect("a batch"),
             batch,
             id: name.map(id),
             durable: true,
@@ -204,7 +205,7 @@ impl Harness {
     }
 
     /// Takes the reply to an append. Unlike the broker, it does not retry an unverified batch.
-    pub fn produced(&mut self, to: ReplyTo) -> Result<Produced, Refusal> {
+    pub fn produced(&mut self, to: ReplyTo) -> Result<ProducedBatch, Refusal> {
         match uncompared(self.take_reply(to)) {
             Reply::Produced(produced) => Ok(produced),
             Reply::Refused(refusal) | Reply::RefusedAt(refusal, _) => Err(refusal),
@@ -407,7 +408,7 @@ pub fn committed_of(batches: Vec<ReadBatch>, aborted: Vec<(i64, Offset)>) -> Vec
 }
 
 pub fn split(mut bytes: &[u8], found: &mut Vec<ReadBatch>) {
-    while let Some(header) = Header::read(bytes) {
+    while let Some(header) = BatchHeader::read(bytes) {
         let (batch, rest) = bytes.split_at(header.size().expect("a whole batch"));
         let marker = marker::read(batch).and_then(|marker| marker.outcome);
         found.push(ReadBatch { header, marker, payload: batch[61..].to_vec() });
@@ -468,7 +469,7 @@ impl Harness {
     }
 
     /// Sets the retention and applies it, as a sweep would.
-    pub fn retain(&mut self, part: PartitionId, retention: Retention) {
+    pub fn retain(&mut self, part: PartitionId, retention: RetentionLimits) {
         self.deliver(Outgoing::Partition(
             part,
             PartitionMessage::Configure(log_config(&self.options, Some(retention))),

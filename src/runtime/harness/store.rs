@@ -8,13 +8,13 @@ use parking_lot::Mutex;
 use oncelog_engine::SortedMap;
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::coordinator::recover::LoadedRows;
-use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
-use oncelog_engine::coordinator::unfinished::Numbered;
+use oncelog_engine::coordinator::rows::{ChangedRows, IdCounters, RowKey, RowValue};
+use oncelog_engine::coordinator::unfinished::NumberedTxn;
 use oncelog_engine::group::GroupRow;
 use oncelog_engine::group::consumer::MemberRow;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::txn::end::PendingMarkers;
-use oncelog_engine::txn::{Ongoing, Txn, TxnState};
+use oncelog_engine::txn::{OngoingTxn, TxnMetadata, TxnState};
 use oncelog_store::StoreError;
 use oncelog_store::journal::{JournaledRows, StoredJournal};
 use oncelog_store::meta::CoordinatorStore;
@@ -39,7 +39,7 @@ pub struct FakeDb(Arc<Mutex<Commits>>);
 struct Commits {
     /// The rows at startup.
     base: SortedMap<RowKey, RowValue>,
-    commits: Vec<Rows>,
+    commits: Vec<ChangedRows>,
     flushed: usize,
     journal_id: Option<u64>,
     mode: DbMode,
@@ -133,7 +133,7 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
         (RowKey::PendingMarkers(decision_id), RowValue::PendingMarkers(pending)) => {
             loaded.pending_markers.push((decision_id, PendingMarkers { offsets: Vec::new(), ..pending }))
         }
-        (RowKey::Unfinished(number), RowValue::Unfinished(txn)) => loaded.unfinished.push(Numbered { number, txn }),
+        (RowKey::Unfinished(number), RowValue::Unfinished(txn)) => loaded.unfinished.push(NumberedTxn { number, txn }),
         (RowKey::History(order), RowValue::History(row)) => loaded.history.push((order, row)),
         (RowKey::Acl(acl), RowValue::Acl) => loaded.acls.push(Arc::unwrap_or_clone(acl)),
         (RowKey::Credential(user, mechanism), RowValue::Credential(row)) => {
@@ -149,21 +149,21 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
 }
 
 /// Removes what a transaction's row does not store: staged offsets, which have their own rows, and monotonic times.
-fn bare(txn: Txn) -> Txn {
+fn bare(txn: TxnMetadata) -> TxnMetadata {
     let state = match txn.state {
         TxnState::Ongoing(ongoing) => {
-            TxnState::Ongoing(Ongoing { staged: Arc::default(), since_mono_ms: 0, ..ongoing })
+            TxnState::Ongoing(OngoingTxn { staged: Arc::default(), since_mono_ms: 0, ..ongoing })
         }
         state @ (TxnState::Empty | TxnState::Ended { .. }) => state,
     };
-    Txn { state, ..txn }
+    TxnMetadata { state, ..txn }
 }
 
 /// A store with a bug in it.
 pub struct Buggy {
     store: Box<dyn CoordinatorStore>,
     bug: Bug,
-    late: Rows,
+    late: ChangedRows,
 }
 
 impl Buggy {
@@ -173,13 +173,13 @@ impl Buggy {
             .into_iter()
             .find(|bug| is_in(*bug));
         match bug {
-            Some(bug) => Box::new(Self { store, bug, late: Rows::default() }),
+            Some(bug) => Box::new(Self { store, bug, late: ChangedRows::default() }),
             None => store,
         }
     }
 
     /// Returns the rows that the bug stores instead of `rows`.
-    fn instead(&mut self, rows: &Rows) -> Rows {
+    fn instead(&mut self, rows: &ChangedRows) -> ChangedRows {
         let first = self.store.written() == 0;
         let decides = rows.changes().any(|(key, value)| matches!(key, RowKey::PendingMarkers(_)) && value.is_some());
         let mut stored = std::mem::take(&mut self.late);
@@ -204,7 +204,7 @@ impl Buggy {
 }
 
 impl CoordinatorStore for Buggy {
-    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+    fn commit(&mut self, rows: &ChangedRows) -> Result<u64, StoreError> {
         let stored = self.instead(rows);
         self.store.commit(&stored)
     }
@@ -235,7 +235,7 @@ impl CoordinatorStore for Buggy {
 }
 
 impl CoordinatorStore for FakeDb {
-    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+    fn commit(&mut self, rows: &ChangedRows) -> Result<u64, StoreError> {
         let mut inner = self.0.lock();
         inner.tried += 1;
         let many = rows.changes().count() + rows.unstaged().count();

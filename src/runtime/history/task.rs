@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::check::TimestampType;
 use oncelog_engine::history::{self, WaitingRow};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{PartitionId, Refusal};
 
 use super::{HistoryCalls, HistoryWriter};
-use crate::broker::{Batch, Broker};
+use crate::broker::{Broker, ValidatedBatch};
 use crate::messages::{Command, Reply};
 use crate::owners::partition::readable::whole_bounds;
-use crate::reading::walk::Direction;
+use crate::reading::walk::WalkDirection;
 use crate::waiting::futures::blocking;
 
 /// Each batch costs a flush and a new compressor, so records gather for this long unless a reader waits for them.
@@ -88,7 +88,7 @@ impl HistoryCalls for OnBroker {
             let bounds = whole_bounds(&log.published)?;
             let mut key = None;
             let all = bounds.log_start..bounds.high_watermark;
-            broker.reader().walk(&log, all, Direction::Backward, &mut |record| {
+            broker.reader().walk(&log, all, WalkDirection::Backward, &mut |record| {
                 key = record.key.map(|key| (key.to_vec(), record.timestamp));
                 ControlFlow::Break(())
             })?;
@@ -100,9 +100,10 @@ impl HistoryCalls for OnBroker {
     async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRow>>) -> Result<(), Refusal> {
         // This takes a few milliseconds at most. In the blocking pool it would keep every thread there alive, with its memory.
         let bytes = history::batch_of(&records).ok_or(Refusal::MessageTooLarge)?;
-        let header = Header::read(&bytes).ok_or(Refusal::CorruptMessage)?;
+        let header = BatchHeader::read(&bytes).ok_or(Refusal::CorruptMessage)?;
         let timestamp_type = TimestampType::CreateTime;
-        let batch = Batch { header, bytes, id: None, durable: true, timestamp_type, protocol: TxnProtocol::Classic };
+        let batch =
+            ValidatedBatch { header, bytes, id: None, durable: true, timestamp_type, protocol: TxnProtocol::Classic };
         self.0.produce(part, batch, None).await.map(drop).map_err(|refused| refused.refusal)
     }
 }

@@ -3,7 +3,7 @@
 use oncelog_engine::compaction::LastWrite;
 use oncelog_engine::{Offset, SortedMap};
 use oncelog_store::StoreError;
-use oncelog_store::log::{Change, LogReader};
+use oncelog_store::log::{CompactionChange, LogReader};
 use std::fmt;
 use std::sync::mpsc::Sender;
 
@@ -13,26 +13,26 @@ pub enum CompactionRequest {
     /// Makes the sealed segments safe to rewrite. With `rolls`, the active segment is sealed first.
     Prepare {
         rolls: bool,
-        to: Sender<Answer>,
+        to: Sender<CompactionAnswer>,
     },
     Apply {
-        change: Box<Change>,
-        to: Sender<Answer>,
+        change: Box<CompactionChange>,
+        to: Sender<CompactionAnswer>,
     },
 }
 
 /// An owner's answer. An unused change returns to the job, so that the owner does not wait for its files to be removed.
 #[derive(Debug)]
-pub enum Answer {
-    Prepared(Prepared),
+pub enum CompactionAnswer {
+    Prepared(PreparedCompaction),
     Applied,
     /// A backup is copying the files.
-    Later(Box<Change>),
+    Later(Box<CompactionChange>),
     /// The change failed, or without an error, the log is no longer the one that the pass has read.
-    Refused(Box<Change>, Option<StoreError>),
+    Refused(Box<CompactionChange>, Option<StoreError>),
 }
 
-pub struct Prepared {
+pub struct PreparedCompaction {
     pub reader: LogReader,
     /// The last stable offset.
     pub stable: Offset,
@@ -41,7 +41,7 @@ pub struct Prepared {
     pub producers: SortedMap<i64, LastWrite>,
 }
 
-impl fmt::Debug for Prepared {
+impl fmt::Debug for PreparedCompaction {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Prepared").field("stable", &self.stable).finish_non_exhaustive()
     }

@@ -9,14 +9,14 @@ mod share;
 use std::sync::Arc;
 
 pub use access::{AccessChange, AlteredUsers};
-pub use compaction::{Answer, CompactionRequest, Prepared};
+pub use compaction::{CompactionAnswer, CompactionRequest, PreparedCompaction};
 pub use history::{HistoryCommand, TakenRecords};
 use oncelog_engine::catalog::TopicPlan;
-pub use partition::{Append, PartitionConfig, PartitionMessage, Trim};
+pub use partition::{AppendRequest, LogTrim, PartitionConfig, PartitionMessage};
 pub use share::{ShareCommand, ShareDetails, ShareReply};
 
 pub use oncelog_engine::TopicKey;
-use oncelog_engine::access::{Access, AccessError};
+use oncelog_engine::access::{AccessError, AccessRules};
 use oncelog_engine::catalog::{
     Catalog, CatalogError, ChangeConfigs, ConfigEntry, CreateTopic, GrowTopic, Reassignment,
 };
@@ -25,21 +25,21 @@ use oncelog_engine::coordinator::describe::{SeenTxn, TxnDescription, TxnFilter};
 use oncelog_engine::coordinator::groups::GroupTopics;
 use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetLookup, OffsetReset, VisibleOffset};
 use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
-use oncelog_engine::coordinator::unfinished::Numbered;
+use oncelog_engine::coordinator::unfinished::NumberedTxn;
 use oncelog_engine::group::consumer::{ConsumerDescription, HeartbeatOutcome, HeartbeatRequest};
 use oncelog_engine::group::streams::{StreamsGroup, StreamsOutcome, StreamsRequest, TaskCounts};
 use oncelog_engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
 use oncelog_engine::partition::{AdminMarker, ProducerState, TxnProtocol};
 use oncelog_engine::quota::QuotaError;
-use oncelog_engine::txn::late::Origin;
+use oncelog_engine::txn::late::RequestOrigin;
 use oncelog_engine::txn::lost::TxnRecords;
-use oncelog_engine::txn::{Addition, ConsumerOffset};
+use oncelog_engine::txn::{ConsumerOffset, TxnAddition};
 use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
     TransactionalId,
 };
 
-use crate::audit::{AuditLines, Author};
+use crate::audit::{AuditLines, ChangeAuthor};
 
 /// A message with its destination. `group_commit` holds it back until the data that it depends on is on disk.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ pub enum Outgoing {
     /// Publishes a new catalog.
     Catalog(CatalogUpdate),
     /// Publishes the ACLs and credentials that are now on disk.
-    Access(Arc<Access>),
+    Access(Arc<AccessRules>),
     /// Logs changes that are now stored.
     Audit(Box<AuditLines>),
 }
@@ -76,7 +76,7 @@ pub enum CoordinatorMessage {
     Request(ReplyTo, Arc<Command>),
     /// A partition has closed a transaction's grant. It reports again when the records are on disk, and the two reports
     /// can arrive in either order.
-    Sealed(Sealed),
+    Sealed(SealedPartition),
     /// A partition reports on its markers for these decision ids.
     MarkersWritten(PartitionId, DecisionIds, MarkerStatus),
     /// A partition's new recovery point and log start, to be stored without a reply.
@@ -116,7 +116,7 @@ pub struct MoveLogStart {
 
 /// A partition's report on a [`PartitionMessage::Seal`].
 #[derive(Debug, Clone)]
-pub struct Sealed {
+pub struct SealedPartition {
     pub id: TransactionalId,
     /// The transaction's number.
     pub number: u64,
@@ -165,7 +165,7 @@ pub enum MarkerStatus {
 pub struct TxnSender {
     /// It only serves to report which client holds a transactional id.
     pub client: Arc<TxnClient>,
-    pub origin: Origin,
+    pub origin: RequestOrigin,
 }
 
 /// A request to the coordinator. One that the broker itself makes has no `client`, and is never late.
@@ -184,7 +184,7 @@ pub enum Command {
     Add {
         id: TransactionalId,
         producer: Producer,
-        addition: Addition,
+        addition: TxnAddition,
         client: Option<TxnSender>,
         /// A Produce has caused it, so no client gets the reply.
         is_implicit: bool,
@@ -286,13 +286,13 @@ pub enum Command {
         validate_only: bool,
     },
     /// A command whose changes go to the audit log.
-    Audited(Box<Author>, Arc<Command>),
+    Audited(Box<ChangeAuthor>, Arc<Command>),
 }
 
 impl Command {
     /// Has the command's changes logged, if they have an author.
     #[must_use]
-    pub fn by(self, author: Option<&Author>) -> Self {
+    pub fn by(self, author: Option<&ChangeAuthor>) -> Self {
         match author {
             Some(author) => Self::Audited(Box::new(author.clone()), Arc::new(self)),
             None => self,
@@ -383,7 +383,7 @@ pub enum Reply {
     Txns(Vec<Result<TxnDescription, (TransactionalId, Refusal)>>),
     /// The total number of matching transactions, and those that are returned.
     FoundTxns(usize, Vec<TxnDescription>),
-    Unfinished(Vec<Numbered>),
+    Unfinished(Vec<NumberedTxn>),
     VisibleOffsets(Vec<(OffsetKey, VisibleOffset)>),
     Reads(Vec<(GroupId, GroupTopics)>),
     /// JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
@@ -427,9 +427,9 @@ pub enum Reply {
     QuotasAltered(Vec<Result<(), QuotaError>>),
     Gauges(Box<CoordinatorGauges>),
     /// Produce.
-    Produced(Produced),
+    Produced(ProducedBatch),
     /// The batch has the sequences of one that is on disk. The caller must compare their records.
-    Duplicate(Box<Duplicate>),
+    Duplicate(Box<DuplicateBatch>),
     /// A client's batch is refused, and takes the place of one in its open transaction. The caller must forbid the commit.
     Contradicts {
         txn_no: u64,
@@ -457,7 +457,7 @@ pub struct CreatedTopic {
 
 /// The position of a stored batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Produced {
+pub struct ProducedBatch {
     /// For a duplicate, this is the offset of the original batch.
     pub base_offset: Offset,
     /// The broker's timestamp on LogAppendTime topics, otherwise -1.
@@ -466,8 +466,8 @@ pub struct Produced {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Duplicate {
-    pub produced: Produced,
+pub struct DuplicateBatch {
+    pub produced: ProducedBatch,
     /// The number of the transaction for which the producer has a grant.
     pub txn_no: Option<u64>,
 }

@@ -3,11 +3,11 @@
 use bytes::Bytes;
 
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::{Header, marker};
-use oncelog_engine::log::{Retention, SegmentSettings};
+use oncelog_engine::batch::{BatchHeader, marker};
+use oncelog_engine::log::{RetentionLimits, SegmentSettings};
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::partition::{AdminMarker, Grant, MarkerRequest, RetryCause};
-use oncelog_engine::txn::late::Origin;
+use oncelog_engine::partition::{AdminMarker, MarkerRequest, RetryCause, WriteGrant};
+use oncelog_engine::txn::late::RequestOrigin;
 use oncelog_engine::{Offset, ReplyTo, TransactionalId};
 use oncelog_store::log::RecoveryPoint;
 
@@ -15,11 +15,11 @@ use crate::messages::CompactionRequest;
 
 #[derive(Debug)]
 pub enum PartitionMessage {
-    Append(Box<Append>),
+    Append(Box<AppendRequest>),
     /// A batch was refused before it reached the partition, and its producer may send it again.
-    Missed(Box<Header>, RetryCause),
+    Missed(Box<BatchHeader>, RetryCause),
     /// Allows a transaction to write to the partition.
-    Grant(Grant),
+    Grant(WriteGrant),
     /// Closes the grant of transaction `number`. Batches that are after this message in the mailbox are refused.
     Seal {
         id: TransactionalId,
@@ -55,7 +55,7 @@ pub enum PartitionMessage {
         to: ReplyTo,
     },
     /// The log is on disk up to the snapshot's offset. The owner writes the snapshot and then moves the log start.
-    Trim(Box<Trim>),
+    Trim(Box<LogTrim>),
     /// The new log start is on disk, so the data below it can be deleted.
     LogStartStored {
         log_start: Offset,
@@ -125,13 +125,13 @@ pub struct PartitionConfig {
     pub log: SegmentSettings,
     pub timestamp_type: TimestampType,
     /// `None` if no segments are deleted by age or size.
-    pub retention: Option<Retention>,
+    pub retention: Option<RetentionLimits>,
 }
 
 /// A move of the log start past whole segments. Producer state must outlive the deleted records (T-542), so a snapshot
 /// is written first.
 #[derive(Debug)]
-pub struct Trim {
+pub struct LogTrim {
     pub log_start: Offset,
     /// The encoded producer state.
     pub snapshot: Vec<u8>,
@@ -142,10 +142,10 @@ pub struct Trim {
 
 /// A request to store one validated batch.
 #[derive(Debug)]
-pub struct Append {
+pub struct AppendRequest {
     /// `None` if no reply is needed.
     pub to: Option<ReplyTo>,
-    pub header: Header,
+    pub header: BatchHeader,
     pub batch: Bytes,
     /// The transactional id that the request named.
     pub id: Option<TransactionalId>,
@@ -154,5 +154,5 @@ pub struct Append {
     pub timestamp_type: TimestampType,
     pub protocol: TxnProtocol,
     /// Absent for a batch that the broker itself writes.
-    pub origin: Option<Origin>,
+    pub origin: Option<RequestOrigin>,
 }

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use oncelog_config::Config;
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::coordinator::dead_letters::{LetterReport, Owed};
+use oncelog_engine::coordinator::dead_letters::{LetterReport, OwedLetters};
 use oncelog_engine::coordinator::offsets::OffsetKey;
-use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
-use oncelog_engine::coordinator::share_groups::{Placement, ShareProgress};
+use oncelog_engine::coordinator::share_fetches::{BegunShareFetch, SessionRequest};
+use oncelog_engine::coordinator::share_groups::{ShareProgress, WindowPlacement};
 use oncelog_engine::group::GroupOverrides;
 use oncelog_engine::group::consumer::HeartbeatReply;
 use oncelog_engine::group::epochs::HeartbeatError;
 use oncelog_engine::group::share::letters::NoTopic;
 use oncelog_engine::group::share::{
-    Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket, WindowView,
+    AcquireAllowance, AcquiredRange, SessionView, ShareFetchTicket, ShareGroup, ShareHeartbeat, ShareOffer, WindowView,
 };
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal};
 
@@ -26,18 +26,18 @@ pub enum ShareCommand {
     Begin(SessionRequest),
     /// Returns the session's view, after applying the placements.
     Look {
-        ticket: Ticket,
-        placements: Vec<Placement>,
+        ticket: ShareFetchTicket,
+        placements: Vec<WindowPlacement>,
     },
     /// Replies when the session should look again.
     Wait {
-        ticket: Ticket,
+        ticket: ShareFetchTicket,
         seen: Arc<SessionView>,
     },
     Acquire {
-        ticket: Ticket,
-        offers: Vec<(PartitionId, Offer)>,
-        allowance: Allowance,
+        ticket: ShareFetchTicket,
+        offers: Vec<(PartitionId, ShareOffer)>,
+        allowance: AcquireAllowance,
     },
     /// A connection that had opened a session has closed. There is no reply.
     Disconnected(u64),
@@ -61,14 +61,14 @@ pub enum ShareCommand {
 #[derive(Debug)]
 pub enum ShareReply {
     Heartbeat(Result<HeartbeatReply, HeartbeatError>),
-    Begun(Begun),
+    Begun(BegunShareFetch),
     View(SessionView),
     /// In the order of the offers.
-    Acquired(Vec<Vec<Acquired>>),
+    Acquired(Vec<Vec<AcquiredRange>>),
     Group(Result<ShareGroup, Refusal>),
     Progress(Vec<(PartitionId, ShareProgress)>),
     Inspected(ShareDetails),
-    Owed(Option<Owed>),
+    Owed(Option<OwedLetters>),
 }
 
 #[derive(Debug)]

@@ -93,7 +93,7 @@ pub type ListFiles<'a> = dyn Fn(&SortedMap<PartitionId, FilesLookup>) -> Result<
 
 /// The state of the active backup, if there is one.
 #[derive(Default)]
-pub struct Backups {
+pub struct BackupState {
     /// Turns hold this lock for reading while they change a partition's files. A capture holds it for writing.
     write_gate: RwLock<()>,
     active: Mutex<Option<ActiveBackup>>,
@@ -157,7 +157,7 @@ impl TailCut {
     }
 }
 
-impl Backups {
+impl BackupState {
     /// Returns the guard that a partition's turn holds while it may write. The coordinator needs none, because it
     /// captures the backup point itself.
     pub fn writing(&self) -> RwLockReadGuard<'_, ()> {

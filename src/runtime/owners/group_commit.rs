@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
-use crate::waiting::wakeup::Wakeup;
+use crate::waiting::wakeup::ThreadWakeup;
 use parking_lot::{Condvar, Mutex};
 
 use oncelog_clock::Clock;
@@ -26,13 +26,13 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_metrics::{Metrics, SyncedFile};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, FlushRoute};
-use oncelog_store::journal::{Frame, Journal};
-use oncelog_store::space::Space;
+use oncelog_store::journal::{Journal, JournalFrame};
+use oncelog_store::space::DiskSpace;
 
 use crate::messages::{Outgoing, PartitionMessage};
 use crate::owners::coordinator::{CoordinatorTurn, FlushLevel};
 use crate::owners::partition::PendingFlush;
-use crate::owners::partition::published::{Availability, Published, SharedPartition};
+use crate::owners::partition::published::{Availability, PartitionView, SharedPartition};
 use crate::waiting::flush_queue::FlushQueue;
 use crate::waiting::progress::Progress;
 
@@ -47,7 +47,7 @@ pub type FlushRows = Arc<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
 /// The storage that group commit uses besides the journal.
 pub struct CommitStorage {
     pub disk: Arc<dyn Disk>,
-    pub space: Arc<Space>,
+    pub space: Arc<DiskSpace>,
     pub flush_rows: FlushRows,
     pub durability: Durability,
     pub is_replicated: bool,
@@ -68,7 +68,7 @@ pub struct GroupCommit {
     metrics: Arc<Metrics>,
     state: Mutex<State>,
     waiters: FlushQueue<Waiter>,
-    writer: Wakeup,
+    writer: ThreadWakeup,
     settler: Condvar,
     decided_mono_ms: AtomicI64,
     is_writing: AtomicBool,
@@ -109,7 +109,7 @@ impl State {
 struct Demand {
     /// The highest entry that has a waiter.
     entry: u64,
-    /// The number of [`Batching`] guards that exist.
+    /// The number of [`BatchingGuard`] guards that exist.
     batching: usize,
     is_closed: bool,
 }
@@ -117,7 +117,7 @@ struct Demand {
 enum Waiter {
     Outgoing(Outgoing),
     /// A partition, and what its readers may see.
-    View(Arc<SharedPartition>, Published),
+    View(Arc<SharedPartition>, PartitionView),
 }
 
 impl Waiter {
@@ -131,7 +131,7 @@ impl Waiter {
 
 /// Publishes a view that has reached the disk, then releases the messages that waited for it. In this order, a client
 /// that gets its reply can read what it wrote.
-pub(crate) fn publish_flushed(shared: &SharedPartition, view: Published, outbox: &mut Vec<Outgoing>) {
+pub(crate) fn publish_flushed(shared: &SharedPartition, view: PartitionView, outbox: &mut Vec<Outgoing>) {
     shared.publish(view);
     shared.flush_queue.advance(u64::try_from(view.high_watermark).unwrap_or(0), outbox);
 }
@@ -148,9 +148,9 @@ pub(crate) struct Flushes {
 }
 
 /// While it exists the writer is not woken, so that all entries of one round get into the same frame.
-pub struct Batching<'a>(&'a GroupCommit);
+pub struct BatchingGuard<'a>(&'a GroupCommit);
 
-impl Drop for Batching<'_> {
+impl Drop for BatchingGuard<'_> {
     /// The end of any guard wakes the writer, so guards that overlap cannot keep it asleep.
     fn drop(&mut self) {
         let mut state = self.0.state.lock();
@@ -180,7 +180,7 @@ impl GroupCommit {
             metrics,
             state,
             waiters: FlushQueue::new(0),
-            writer: Wakeup::default(),
+            writer: ThreadWakeup::default(),
             settler: Condvar::new(),
             decided_mono_ms: AtomicI64::new(i64::MIN),
             is_writing: AtomicBool::new(false),
@@ -189,10 +189,10 @@ impl GroupCommit {
         }
     }
 
-    /// See [`Batching`]. It must not be held across a flush. Other waiters are delayed by [`LAZY`] at most.
-    pub(crate) fn batching(&self) -> Batching<'_> {
+    /// See [`BatchingGuard`]. It must not be held across a flush. Other waiters are delayed by [`LAZY`] at most.
+    pub(crate) fn batching(&self) -> BatchingGuard<'_> {
         self.state.lock().demand.batching += 1;
-        Batching(self)
+        BatchingGuard(self)
     }
 
     /// Queues the commits of a coordinator's turn, and returns the messages that may be sent now.
@@ -392,12 +392,12 @@ impl GroupCommit {
     }
 
     #[cfg(any(test, feature = "testing"))]
-    pub fn writer_wakeup(&self) -> &Wakeup {
+    pub fn writer_wakeup(&self) -> &ThreadWakeup {
         &self.writer
     }
 
     /// Returns `None` after [`close`](Self::close).
-    pub(crate) fn await_frame(&self) -> Option<Frame> {
+    pub(crate) fn await_frame(&self) -> Option<JournalFrame> {
         let mut state = self.state.lock();
         let mut is_overdue = false;
         let mut has_stalled = false;
@@ -440,14 +440,14 @@ impl GroupCommit {
     }
 
     /// See [`Journal::next_frame`].
-    pub fn next_frame(&self) -> Option<Frame> {
+    pub fn next_frame(&self) -> Option<JournalFrame> {
         self.state.lock().journal.next_frame()
     }
 
     /// Writes a frame, publishes the views of all its partitions, and then delivers the messages that waited for it.
     pub fn write(
         &self,
-        frame: &Frame,
+        frame: &JournalFrame,
         buffer: &mut Vec<u8>,
         mut deliver: impl FnMut(Vec<Outgoing>),
     ) -> Result<(), StoreError> {
@@ -466,7 +466,7 @@ impl GroupCommit {
         Ok(())
     }
 
-    fn flush_frame(&self, frame: &Frame, buffer: &mut Vec<u8>) -> Result<(), StoreError> {
+    fn flush_frame(&self, frame: &JournalFrame, buffer: &mut Vec<u8>) -> Result<(), StoreError> {
         if frame.flushes_rows && !(self.storage.is_replicated && is_in(Bug::ReplyBeforeConfirm)) {
             self.timed(SyncedFile::MetaDb, &*self.storage.flush_rows)?;
         }

@@ -15,7 +15,7 @@ use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
 use oncelog_store::log::{LogReader, ReadMode};
 
-use crate::owners::partition::readable::Readable;
+use crate::owners::partition::readable::ReadableLog;
 use crate::reading::FetchReader;
 
 /// How many pairs of a topic and a client id are remembered. Each has a series in the metrics.
@@ -29,7 +29,7 @@ const HEADS_PER_READ: usize = 1_024;
 pub struct SentOffsets {
     pub topic: TopicId,
     pub name: TopicName,
-    pub log: Readable,
+    pub log: ReadableLog,
     pub offsets: Range<Offset>,
 }
 
@@ -97,7 +97,7 @@ impl AbortedReads {
     }
 }
 
-impl Readable {
+impl ReadableLog {
     /// Whether an aborted transaction may overlap these offsets. It does not wait for the disk.
     pub fn may_have_aborted(&self, offsets: &Range<Offset>) -> bool {
         let Ok(reader) = self.reader() else { return false };

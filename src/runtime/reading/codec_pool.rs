@@ -11,7 +11,7 @@ use tokio::sync::{Mutex as Turns, MutexGuard, Semaphore};
 use oncelog_engine::SortedMap;
 use oncelog_engine::batch::CodecBudget;
 
-use crate::reading::log_reads::Reserved;
+use crate::reading::log_reads::ReservedMemory;
 
 /// The maximum number of concurrent jobs of ordinary size. A job that needs more memory runs alone.
 const MAX_CONCURRENT: usize = 4;
@@ -96,7 +96,7 @@ impl CodecPool {
 pub struct RecompressBudget<'a> {
     pool: &'a CodecPool,
     batches: usize,
-    held: Option<Reserved>,
+    held: Option<ReservedMemory>,
     /// What the request may hold beyond the budget. One that has the whole budget may have twice as much again, so that
     /// a broker with little memory still takes an ordinary request at once.
     extra_bytes: usize,
@@ -124,7 +124,7 @@ impl RecompressBudget<'_> {
         if wanted == all {
             self.extra_bytes = all.saturating_mul(2).saturating_sub(bytes.len().saturating_sub(all));
         }
-        Some(self.held.insert(Reserved::from(permits)).bind(bytes))
+        Some(self.held.insert(ReservedMemory::from(permits)).bind(bytes))
     }
 
     /// Whether a batch has been refused, so that the later ones need not be decompressed.

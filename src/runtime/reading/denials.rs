@@ -13,7 +13,7 @@ const NAME_CHARS: usize = 255;
 
 /// A right that a request lacked.
 #[derive(Debug, Clone, Copy)]
-pub struct Denial<'a> {
+pub struct AclDenial<'a> {
     pub principal: &'a Principal,
     pub address: SocketAddr,
     /// Kafka's name of the request.
@@ -27,8 +27,8 @@ pub(super) type Denials = LineLimit<Principal, (Operation, ResourceType, String)
 
 impl FetchReader {
     /// Counts a denied request, and logs it unless the same denial was logged recently.
-    pub fn record_denial(&self, denial: &Denial<'_>) {
-        let Denial { principal, address, api, operation, resource_type, name } = *denial;
+    pub fn record_denial(&self, denial: &AclDenial<'_>) {
+        let AclDenial { principal, address, api, operation, resource_type, name } = *denial;
         self.metrics().request_denied(match resource_type {
             ResourceType::Topic => DeniedResource::Topic,
             ResourceType::Group => DeniedResource::Group,

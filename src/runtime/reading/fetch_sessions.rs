@@ -8,32 +8,32 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use oncelog_engine::Refusal;
-use oncelog_engine::access::{Access, Permissions, Principal};
+use oncelog_engine::access::{AccessRules, Permissions, Principal};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::fetch::Isolation;
 use oncelog_engine::fetch::session::SessionPartitions;
 use oncelog_engine::fetch::sessions::{FetchKind, FetchSessionCache, SessionLimits};
 
-use crate::owners::partition::subscriptions::Subscriptions;
+use crate::owners::partition::subscriptions::ReaderSubscriptions;
 use crate::reading::FetchReader;
 
 /// A follower closes a log that nobody has asked for in a minute, so its sessions open all their partitions this often.
 const REOPEN: Duration = Duration::from_secs(30);
 
-pub type Session = SessionPartitions<Box<SessionWatch>>;
+pub type WatchedFetchSession = SessionPartitions<Box<SessionWatch>>;
 
 /// Tells which partitions of a session a request must look at. The others would have nothing to report.
 #[derive(Default)]
 pub struct SessionWatch {
     /// By each partition's order in the session.
-    pub subscriptions: Subscriptions,
-    conditions: Option<Conditions>,
+    pub subscriptions: ReaderSubscriptions,
+    conditions: Option<FetchConditions>,
 }
 
 /// All that a partition's result depends on, besides its view and the client's position.
-pub struct Conditions {
+pub struct FetchConditions {
     catalog: Weak<Catalog>,
-    access: Weak<Access>,
+    access: Weak<AccessRules>,
     address: Option<IpAddr>,
     isolation: Isolation,
     /// The nodes among which the partitions are divided.
@@ -42,7 +42,7 @@ pub struct Conditions {
     since: Option<Duration>,
 }
 
-impl Conditions {
+impl FetchConditions {
     pub fn now(reader: &FetchReader, permissions: &Permissions, isolation: Isolation, nodes: &[i32]) -> Self {
         let (access, address) = permissions.basis().unzip();
         Self {
@@ -59,7 +59,7 @@ impl Conditions {
 impl SessionWatch {
     /// Starts over if the conditions have changed, or would be too old after `max_wait`. Returns whether it did, and the
     /// request must then look at all partitions.
-    pub fn renew(&mut self, now: Conditions, max_wait: Duration) -> bool {
+    pub fn renew(&mut self, now: FetchConditions, max_wait: Duration) -> bool {
         let is_valid = self.conditions.as_ref().is_some_and(|then| {
             then.catalog.ptr_eq(&now.catalog)
                 && then.access.ptr_eq(&now.access)
@@ -69,7 +69,7 @@ impl SessionWatch {
                 && now.since.zip(then.since).is_none_or(|(now, then)| now + max_wait < then + REOPEN)
         });
         if !is_valid {
-            *self = Self { subscriptions: Subscriptions::default(), conditions: Some(now) };
+            *self = Self { subscriptions: ReaderSubscriptions::default(), conditions: Some(now) };
         }
         !is_valid
     }
@@ -120,14 +120,14 @@ impl FetchReader {
 }
 
 impl FetchSession<'_> {
-    pub fn session(&self) -> Option<&Session> {
+    pub fn session(&self) -> Option<&WatchedFetchSession> {
         match &self.begun {
             FetchKind::Sessionless | FetchKind::Full => None,
             FetchKind::Incremental(loan) => Some(&loan.session),
         }
     }
 
-    pub fn session_mut(&mut self) -> Option<&mut Session> {
+    pub fn session_mut(&mut self) -> Option<&mut WatchedFetchSession> {
         match &mut self.begun {
             FetchKind::Sessionless | FetchKind::Full => None,
             FetchKind::Incremental(loan) => Some(&mut loan.session),
@@ -143,7 +143,7 @@ impl FetchSession<'_> {
 
     /// Stores the session for the next request, and returns its id or 0. For a new session it calls `make`, which must
     /// include the response for every partition.
-    pub fn end(mut self, make: impl FnOnce() -> Session) -> i32 {
+    pub fn end(mut self, make: impl FnOnce() -> WatchedFetchSession) -> i32 {
         let fetches = &self.reader.fetches;
         let now_ms = self.reader.clock().now().mono_ms;
         match mem::replace(&mut self.begun, FetchKind::Sessionless) {

@@ -5,12 +5,12 @@
 
 use std::ops::Range;
 
-use crate::owners::partition::readable::Readable;
+use crate::owners::partition::readable::ReadableLog;
 use bytes::Bytes;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::log::outline::BatchHead;
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::partition::AbortedTxn;
 use oncelog_engine::{Offset, Refusal};
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{ReadAt, ReadKind};
@@ -23,17 +23,22 @@ const NEWEST_WITHIN: u8 = 8;
 
 impl FetchReader {
     /// Returns the first `limit` batches that overlap `range`, without their records.
-    pub fn batch_heads(&self, log: &Readable, range: &Range<Offset>, limit: usize) -> Result<Vec<BatchHead>, Refusal> {
+    pub fn batch_heads(
+        &self,
+        log: &ReadableLog,
+        range: &Range<Offset>,
+        limit: usize,
+    ) -> Result<Vec<BatchHead>, Refusal> {
         self.check_retained(log, read_of(range), log.reader()?.heads(range, limit))
     }
 
     /// Returns the header of the batch that holds `offset`.
-    pub fn header_at(&self, log: &Readable, offset: Offset) -> Result<Option<Header>, Refusal> {
+    pub fn header_at(&self, log: &ReadableLog, offset: Offset) -> Result<Option<BatchHeader>, Refusal> {
         Ok(self.batch_heads(log, &(offset..offset + 1), 1)?.pop().map(|head| head.header))
     }
 
     /// Returns the timestamp of the newest batch of records, or of a marker if the last offsets have only markers.
-    pub fn newest_timestamp(&self, log: &Readable) -> Result<Option<i64>, Refusal> {
+    pub fn newest_timestamp(&self, log: &ReadableLog) -> Result<Option<i64>, Refusal> {
         let end = log.published.high_watermark;
         let start = log.published.log_start.max(log.unused().back_from(end, NEWEST_WITHIN.into()));
         let heads = self.batch_heads(log, &(start..end), 2 * usize::from(NEWEST_WITHIN))?;
@@ -42,21 +47,21 @@ impl FetchReader {
     }
 
     /// Returns the aborted transactions that overlap `range`.
-    pub fn aborted_in(&self, log: &Readable, range: &Range<Offset>) -> Result<Vec<Aborted>, Refusal> {
+    pub fn aborted_in(&self, log: &ReadableLog, range: &Range<Offset>) -> Result<Vec<AbortedTxn>, Refusal> {
         let found = log.reader()?.aborted_entries(range.start, range.end, ReadMode::Block);
         self.check_retained(log, read_of(range), found)?.ok_or(Refusal::KafkaStorageError)
     }
 
     /// Reads the batch that has this header. The caller accounts for its memory.
-    pub fn read_batch(&self, log: &Readable, header: &Header) -> Result<Bytes, Refusal> {
+    pub fn read_batch(&self, log: &ReadableLog, header: &BatchHeader) -> Result<Bytes, Refusal> {
         self.read_batches(log, header, header.next_offset(), header.size().unwrap_or(0))
     }
 
     /// Reads that batch, and those after it in its segment that end below `limit` and within `size` bytes.
     pub(super) fn read_batches(
         &self,
-        log: &Readable,
-        header: &Header,
+        log: &ReadableLog,
+        header: &BatchHeader,
         limit: Offset,
         size: usize,
     ) -> Result<Bytes, Refusal> {
@@ -71,7 +76,7 @@ impl FetchReader {
     }
 
     /// Rejects a read below the log start. Files there can be deleted at any time, so the result may be incomplete.
-    fn check_retained<T>(&self, log: &Readable, at: ReadAt, read: Result<T, StoreError>) -> Result<T, Refusal> {
+    fn check_retained<T>(&self, log: &ReadableLog, at: ReadAt, read: Result<T, StoreError>) -> Result<T, Refusal> {
         let read = self.check_read(log, at, read);
         if read.is_err()
             && let Some(router) = self.router_with_new_damage()

@@ -7,13 +7,13 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-use crate::reading::Logs;
+use crate::reading::LogSource;
 use crate::scheduler::router::Router;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use oncelog_engine::batch::{CodecBudget, Header};
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::batch::{BatchHeader, CodecBudget};
+use oncelog_engine::partition::AbortedTxn;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{ReadAt, ReadKind};
@@ -21,12 +21,12 @@ use oncelog_store::log::repair::repair_advice;
 use oncelog_store::log::{LogRead, LogReader, ReadMode, ReadOutcome, TimestampOffset, TimestampSearch};
 
 use crate::owners::partition::published::Availability;
-use crate::owners::partition::readable::{ReadFailure, Readable};
+use crate::owners::partition::readable::{ReadFailure, ReadableLog};
 use crate::reading::FetchReader;
 use threads::ReadThreads;
 
-pub use oncelog_store::log::{Delivery, SkippedBytes};
-pub use transfer::{ReadAhead, Selected, Selector, Transfer};
+pub use oncelog_store::log::{BatchDelivery, SkippedBytes};
+pub use transfer::{BatchSelector, FileTransfer, ReadAhead, SelectedBatches};
 
 /// A reader waits rather than get less memory than this, unless its request or an eighth of the budget is smaller.
 const MIN_RESERVED_BYTES: usize = 1 << 20;
@@ -41,7 +41,7 @@ const SENDING_THREADS: usize = 16;
 const TRANSFERS: usize = 256;
 
 /// The memory and thread limits that all readers share.
-pub struct Reads {
+pub struct ReadLimits {
     memory: Arc<Semaphore>,
     memory_bytes: usize,
     /// In a cluster, the half of `memory` that readers may hold while they wait for downloads.
@@ -58,9 +58,9 @@ pub struct Reads {
 
 /// Memory that is reserved for a read. Dropping it releases the memory.
 #[derive(Debug)]
-pub struct Reserved(Option<OwnedSemaphorePermit>);
+pub struct ReservedMemory(Option<OwnedSemaphorePermit>);
 
-impl From<OwnedSemaphorePermit> for Reserved {
+impl From<OwnedSemaphorePermit> for ReservedMemory {
     fn from(permits: OwnedSemaphorePermit) -> Self {
         Self(Some(permits))
     }
@@ -68,7 +68,7 @@ impl From<OwnedSemaphorePermit> for Reserved {
 
 /// The right to hold memory while waiting for downloads. Consumers of cached records get the rest.
 #[derive(Debug)]
-pub struct ColdTurn(Reserved);
+pub struct ColdTurn(ReservedMemory);
 
 impl ColdTurn {
     pub fn bytes(&self) -> usize {
@@ -88,7 +88,7 @@ impl AsRef<[u8]> for ReservedBytes {
     }
 }
 
-impl Reads {
+impl ReadLimits {
     /// `memory_bytes` limits the records of all responses that are not sent yet.
     pub fn of(memory_bytes: usize) -> Self {
         let memory_bytes = memory_bytes.min(Semaphore::MAX_PERMITS);
@@ -124,25 +124,25 @@ impl Reads {
     }
 
     /// Shrinks `reserved` to what it may hold during downloads, unless the reader has to wait for its turn.
-    pub fn try_cold_turn(&self, reserved: &mut Reserved) -> Option<ColdTurn> {
+    pub fn try_cold_turn(&self, reserved: &mut ReservedMemory) -> Option<ColdTurn> {
         let cold = self.cold.as_ref()?;
         let bytes = self.share_of(cold, reserved.bytes());
         let permits = Arc::clone(cold).try_acquire_many_owned(self.permits(bytes)).ok()?;
         drop(reserved.split(reserved.bytes() - bytes));
-        Some(ColdTurn(Reserved::from(permits)))
+        Some(ColdTurn(ReservedMemory::from(permits)))
     }
 
     /// The caller must hold no reservation, and then reserves the turn's bytes.
     pub async fn cold_turn(&self, wanted: usize) -> ColdTurn {
-        let Some(cold) = &self.cold else { return ColdTurn(Reserved(None)) };
+        let Some(cold) = &self.cold else { return ColdTurn(ReservedMemory(None)) };
         let permits = self.permits(self.share_of(cold, wanted));
-        ColdTurn(Reserved(Arc::clone(cold).acquire_many_owned(permits).await.ok()))
+        ColdTurn(ReservedMemory(Arc::clone(cold).acquire_many_owned(permits).await.ok()))
     }
 
     /// Like [`reserve_exact`](Self::reserve_exact), but returns `None` instead of waiting.
-    pub fn try_reserve_exact(&self, bytes: usize) -> Option<Reserved> {
+    pub fn try_reserve_exact(&self, bytes: usize) -> Option<ReservedMemory> {
         let permits = Arc::clone(&self.memory).try_acquire_many_owned(self.permits(bytes));
-        permits.ok().map(|permits| Reserved(Some(permits)))
+        permits.ok().map(|permits| ReservedMemory(Some(permits)))
     }
 
     fn permits(&self, bytes: usize) -> u32 {
@@ -150,13 +150,13 @@ impl Reads {
     }
 
     /// Reserves `bytes`, or the whole budget if that is smaller. To avoid deadlock the caller must hold no reservation.
-    pub async fn reserve_exact(&self, bytes: usize) -> Reserved {
+    pub async fn reserve_exact(&self, bytes: usize) -> ReservedMemory {
         if let Some(reserved) = self.try_reserve_exact(bytes) {
             return reserved;
         }
         let _waiting = Waiting::among(&self.waiting);
         // The semaphore is never closed, so this cannot fail.
-        Reserved(Arc::clone(&self.memory).acquire_many_owned(self.permits(bytes)).await.ok())
+        ReservedMemory(Arc::clone(&self.memory).acquire_many_owned(self.permits(bytes)).await.ok())
     }
 
     pub fn reserved_bytes(&self) -> usize {
@@ -189,7 +189,7 @@ impl Drop for Waiting<'_> {
     }
 }
 
-impl Reserved {
+impl ReservedMemory {
     pub fn bytes(&self) -> usize {
         self.0.as_ref().map_or(0, OwnedSemaphorePermit::num_permits)
     }
@@ -254,7 +254,7 @@ impl ReadRange {
 
 /// Whole batches.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Batches {
+pub struct ReadBatches {
     /// Empty if no batch is within the limits.
     pub bytes: Bytes,
     /// The offset after the last batch, or the requested offset if there is none.
@@ -262,13 +262,13 @@ pub struct Batches {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Portion {
-    Batches(Batches),
+pub enum ReadPortion {
+    Batches(ReadBatches),
     /// The first batch must be returned but exceeds the reserved memory, so only its header was read.
-    Larger(Header),
+    Larger(BatchHeader),
 }
 
-fn portion(readable: &Readable, range: ReadRange, outcome: ReadOutcome) -> Result<Portion, Refusal> {
+fn portion(readable: &ReadableLog, range: ReadRange, outcome: ReadOutcome) -> Result<ReadPortion, Refusal> {
     let view = &readable.published;
     let reaches_damage = view.availability == Availability::Damaged && range.limit >= view.last_stable;
     match outcome {
@@ -277,8 +277,8 @@ fn portion(readable: &Readable, range: ReadRange, outcome: ReadOutcome) -> Resul
         ReadOutcome::Bytes { bytes, .. } if bytes.is_empty() && range.at_least_one && reaches_damage => {
             Err(Refusal::KafkaStorageError)
         }
-        ReadOutcome::Bytes { bytes, next_offset } => Ok(Portion::Batches(Batches { bytes, next_offset })),
-        ReadOutcome::TooLarge(header) => Ok(Portion::Larger(header)),
+        ReadOutcome::Bytes { bytes, next_offset } => Ok(ReadPortion::Batches(ReadBatches { bytes, next_offset })),
+        ReadOutcome::TooLarge(header) => Ok(ReadPortion::Larger(header)),
         ReadOutcome::Gone => Err(Refusal::OffsetOutOfRange),
         ReadOutcome::WouldBlock => Err(Refusal::KafkaStorageError),
     }
@@ -288,13 +288,13 @@ fn portion(readable: &Readable, range: ReadRange, outcome: ReadOutcome) -> Resul
 pub type TimestampMatch = Option<TimestampOffset>;
 
 impl FetchReader {
-    pub fn reads(&self) -> &Reads {
+    pub fn reads(&self) -> &ReadLimits {
         &self.reads
     }
 
     /// Reads whole batches of one segment. Like the other reads here, it fails with `OffsetOutOfRange` if the first
     /// offset was deleted meanwhile, and with `KafkaStorageError` if the files cannot be read.
-    pub async fn read(&self, readable: &Readable, range: ReadRange) -> Result<Portion, Refusal> {
+    pub async fn read(&self, readable: &ReadableLog, range: ReadRange) -> Result<ReadPortion, Refusal> {
         let at = ReadAt::batch(range.from);
         let cached = readable.reader()?.read(&range.request(ReadMode::NoWait));
         let mut outcome = self.checked(readable, at, cached).await?;
@@ -308,20 +308,20 @@ impl FetchReader {
     /// first offset (T-513). If this fails, the records must not be returned either.
     pub async fn aborted(
         &self,
-        readable: &Readable,
+        readable: &ReadableLog,
         from: Offset,
         upper: Offset,
     ) -> Result<Vec<(i64, Offset)>, Refusal> {
-        self.aborted_entries(readable, from, upper).await.map(|entries| Aborted::listed(&entries))
+        self.aborted_entries(readable, from, upper).await.map(|entries| AbortedTxn::listed(&entries))
     }
 
     /// Returns the index entries for [`aborted`](Self::aborted).
     pub async fn aborted_entries(
         &self,
-        readable: &Readable,
+        readable: &ReadableLog,
         from: Offset,
         upper: Offset,
-    ) -> Result<Vec<Aborted>, Refusal> {
+    ) -> Result<Vec<AbortedTxn>, Refusal> {
         let at = ReadAt { from, kind: ReadKind::Records { until: upper } };
         let read = move |reader: &LogReader, mode| reader.aborted_entries(from, upper, mode);
         let mut found = self.checked(readable, at, read(&readable.reader()?, ReadMode::NoWait)).await?;
@@ -338,7 +338,7 @@ impl FetchReader {
     /// Finds the first record within the range whose timestamp is at least `wanted` (T-526).
     pub async fn find_time(
         &self,
-        readable: &Readable,
+        readable: &ReadableLog,
         wanted: i64,
         within: Range<Offset>,
     ) -> Result<TimestampMatch, Refusal> {
@@ -349,7 +349,7 @@ impl FetchReader {
     /// Finds the earliest record with the largest timestamp, if it is within the range (T-522).
     pub async fn find_latest_time(
         &self,
-        readable: &Readable,
+        readable: &ReadableLog,
         within: Range<Offset>,
     ) -> Result<TimestampMatch, Refusal> {
         let at = ReadAt { from: within.start, kind: ReadKind::LatestTime };
@@ -359,7 +359,7 @@ impl FetchReader {
     /// Searches for a record. If a batch is slow to decompress, the search is repeated in the codec pool.
     async fn seek(
         &self,
-        readable: &Readable,
+        readable: &ReadableLog,
         at: ReadAt,
         seek: impl Fn(&LogReader, CodecBudget) -> Result<TimestampSearch, StoreError> + Send + Sync + 'static,
     ) -> Result<TimestampMatch, Refusal> {
@@ -378,14 +378,14 @@ impl FetchReader {
     }
 
     /// Returns the leader epoch of the record at `offset`, if there is one.
-    pub async fn epoch_at(&self, readable: &Readable, offset: Offset) -> Result<Option<i32>, Refusal> {
+    pub async fn epoch_at(&self, readable: &ReadableLog, offset: Offset) -> Result<Option<i32>, Refusal> {
         self.blocking(readable, ReadAt::batch(offset), move |reader| reader.epoch_at(offset)).await
     }
 
     /// Runs a read on a blocking thread.
     async fn blocking<T: Send + 'static>(
         &self,
-        readable: &Readable,
+        readable: &ReadableLog,
         at: ReadAt,
         work: impl FnOnce(&LogReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, Refusal> {
@@ -395,7 +395,7 @@ impl FetchReader {
     }
 
     /// Like [`check_read`](Self::check_read), and stores new damage before the client hears of it.
-    async fn checked<T>(&self, readable: &Readable, at: ReadAt, done: Result<T, StoreError>) -> Result<T, Refusal> {
+    async fn checked<T>(&self, readable: &ReadableLog, at: ReadAt, done: Result<T, StoreError>) -> Result<T, Refusal> {
         let refusal = match self.check_read(readable, at, done) {
             Ok(done) => return Ok(done),
             Err(refusal) => refusal,
@@ -409,8 +409,8 @@ impl FetchReader {
     /// A follower records no damage.
     pub(crate) fn router_with_new_damage(&self) -> Option<&Arc<Router>> {
         match &self.logs {
-            Logs::Own { router, .. } => router.partitions.damages().awaits_store().then_some(router),
-            Logs::Followed(_) => None,
+            LogSource::Own { router, .. } => router.partitions.damages().awaits_store().then_some(router),
+            LogSource::Followed(_) => None,
         }
     }
 
@@ -423,7 +423,7 @@ impl FetchReader {
     /// Validates a finished read, and reports a storage error.
     pub(crate) fn check_read<T>(
         &self,
-        readable: &Readable,
+        readable: &ReadableLog,
         at: ReadAt,
         done: Result<T, StoreError>,
     ) -> Result<T, Refusal> {
@@ -451,7 +451,7 @@ impl FetchReader {
                     return Refusal::RequestTimedOut;
                 }
             }
-            (error, Logs::Followed(_)) => {
+            (error, LogSource::Followed(_)) => {
                 if let Some(before) = logged_count() {
                     let why = error.why();
                     tracing::warn!(
@@ -462,13 +462,13 @@ impl FetchReader {
                     );
                 }
             }
-            (StoreError::Damaged(damage), Logs::Own { router, leadership }) => {
+            (StoreError::Damaged(damage), LogSource::Own { router, leadership }) => {
                 if router.partitions.damages().record(part, at, &damage) {
                     let advice = repair_advice(leadership.is_some());
                     tracing::error!(part = part.0, why = damage.why, "part of a partition cannot be read; {advice}");
                 }
             }
-            (error, Logs::Own { router, .. }) => router.broken(&error),
+            (error, LogSource::Own { router, .. }) => router.broken(&error),
         }
         Refusal::KafkaStorageError
     }

@@ -21,15 +21,15 @@ use tokio::sync::watch;
 
 use oncelog_clock::Clock;
 use oncelog_config::Config;
-use oncelog_engine::access::{Access, Permissions, Policy, Principal};
+use oncelog_engine::access::{AccessRules, AclPolicy, Permissions, Principal};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::{Offset, PartitionId, Refusal, TopicKey, history};
 use oncelog_metrics::Metrics;
 
-use crate::audit::Consumers;
-use crate::cluster::{FollowedLogs, Leadership, Membership, transfers};
+use crate::audit::ConnectedConsumers;
+use crate::cluster::{ClusterMembership, FollowedLogs, Leadership, transfers};
 use crate::messages::Command;
-use crate::owners::faults::Faults;
+use crate::owners::faults::InjectedFaults;
 use crate::policy::policy_of;
 use crate::scheduler::router::Router;
 use aborted_reads::AbortedReads;
@@ -37,7 +37,7 @@ use codec_pool::CodecPool;
 use denials::Denials;
 use fetch_sessions::FetchSessions;
 use line_limit::LineLimit;
-use log_reads::Reads;
+use log_reads::ReadLimits;
 use throttling::Throttling;
 
 /// All that a Fetch needs. A leader or a single node has one in its `Broker`, and a follower has nothing else.
@@ -46,38 +46,38 @@ use throttling::Throttling;
 /// `open.rs`, `log_reads.rs` and `aborted_reads.rs`. The console reads through `inspect.rs` and `transactions.rs`, and the
 /// history through `walk.rs`.
 pub struct FetchReader {
-    logs: Logs,
+    logs: LogSource,
     node_id: i32,
     clock: Clock,
     metrics: Arc<Metrics>,
-    reads: Reads,
+    reads: ReadLimits,
     fetches: FetchSessions,
     codec_pool: CodecPool,
     /// Set if ACLs are enforced.
-    policy: Option<Policy>,
+    policy: Option<AclPolicy>,
     denials: Denials,
     /// For each cause, the names in the lines about refused requests.
     pub refusals: LineLimit<Refusal, [String; 4]>,
     throttling: Throttling,
-    consumers: Consumers,
+    consumers: ConnectedConsumers,
     aborted_reads: Arc<AbortedReads>,
     /// `None` on a follower, and unless fault injection is enabled.
-    pub(crate) faults: Option<Arc<Faults>>,
+    pub(crate) faults: Option<Arc<InjectedFaults>>,
     stopping: watch::Sender<bool>,
 }
 
 /// Whose logs are read.
-pub enum Logs {
+pub enum LogSource {
     /// Those that this broker's owners write. A single node has no `leadership`.
     Own { router: Arc<Router>, leadership: Option<Arc<Leadership>> },
     /// The leader's, as far as this follower has them.
-    Followed(Arc<Membership>),
+    Followed(Arc<ClusterMembership>),
 }
 
 impl FetchReader {
-    pub fn new(logs: Logs, config: &Config, clock: Clock, metrics: Arc<Metrics>) -> Self {
+    pub fn new(logs: LogSource, config: &Config, clock: Clock, metrics: Arc<Metrics>) -> Self {
         let memory = &config.memory;
-        let reads = Reads::of(memory.answer_bytes);
+        let reads = ReadLimits::of(memory.answer_bytes);
         Self {
             logs,
             node_id: config.cluster.node_id,
@@ -95,7 +95,7 @@ impl FetchReader {
             denials: Denials::new(),
             refusals: LineLimit::new(),
             throttling: Throttling::new(config.net.quota_burst_ms()),
-            consumers: Consumers::default(),
+            consumers: ConnectedConsumers::default(),
             faults: None,
             stopping: watch::Sender::new(false),
         }
@@ -104,50 +104,52 @@ impl FetchReader {
     /// Returns the logs of a follower.
     pub fn followed(&self) -> Option<&FollowedLogs> {
         match &self.logs {
-            Logs::Own { .. } => None,
-            Logs::Followed(membership) => Some(&membership.logs),
+            LogSource::Own { .. } => None,
+            LogSource::Followed(membership) => Some(&membership.logs),
         }
     }
 
     /// Returns `None` on a single node and on a follower.
     pub fn leadership(&self) -> Option<&Leadership> {
         match &self.logs {
-            Logs::Own { leadership, .. } => leadership.as_deref(),
-            Logs::Followed(_) => None,
+            LogSource::Own { leadership, .. } => leadership.as_deref(),
+            LogSource::Followed(_) => None,
         }
     }
 
     pub fn is_in_cluster(&self) -> bool {
-        !matches!(self.logs, Logs::Own { leadership: None, .. })
+        !matches!(self.logs, LogSource::Own { leadership: None, .. })
     }
 
     /// On a leader, waits for a frame that is formed after this call. An answer that a deposed leader could get wrong, such
     /// as a log's end or "out of range", must wait for that. Returns false if the broker is stopping.
     pub async fn confirm_lead(&self) -> bool {
-        let Logs::Own { router, leadership: Some(_) } = &self.logs else { return true };
+        let LogSource::Own { router, leadership: Some(_) } = &self.logs else { return true };
         Box::pin(router.request(Command::Confirm)).await.is_ok()
     }
 
     /// Returns the topics as they are stored.
     pub fn catalog(&self) -> Arc<Catalog> {
         match &self.logs {
-            Logs::Own { router, .. } => router.catalog(),
-            Logs::Followed(membership) => membership.logs.catalog(),
+            LogSource::Own { router, .. } => router.catalog(),
+            LogSource::Followed(membership) => membership.logs.catalog(),
         }
     }
 
     /// Returns the ACLs, credentials and quotas as they are stored.
-    pub fn access(&self) -> Arc<Access> {
+    pub fn access(&self) -> Arc<AccessRules> {
         match &self.logs {
-            Logs::Own { router, .. } => router.access(),
-            Logs::Followed(membership) => membership.rules().map(|rules| Arc::clone(&rules.access)).unwrap_or_default(),
+            LogSource::Own { router, .. } => router.access(),
+            LogSource::Followed(membership) => {
+                membership.rules().map(|rules| Arc::clone(&rules.access)).unwrap_or_default()
+            }
         }
     }
 
     fn may_have_quotas(&self) -> bool {
         match &self.logs {
-            Logs::Own { router, .. } => router.has_quotas(),
-            Logs::Followed(_) => true,
+            LogSource::Own { router, .. } => router.has_quotas(),
+            LogSource::Followed(_) => true,
         }
     }
 
@@ -180,7 +182,7 @@ impl FetchReader {
         &self.codec_pool
     }
 
-    pub fn consumers(&self) -> &Consumers {
+    pub fn consumers(&self) -> &ConnectedConsumers {
         &self.consumers
     }
 
@@ -204,7 +206,7 @@ impl FetchReader {
         }
     }
 
-    /// Shows the probe a lookup of ListOffsets; see [`note_lookup`](oncelog_engine::probe::Probe::note_lookup).
+    /// Shows the probe a lookup of ListOffsets; see [`note_lookup`](oncelog_engine::probe::AbortProbe::note_lookup).
     pub fn probe_lookup(&self, part: PartitionId, end: Option<Offset>) {
         if let Some(mut probe) = self.faults.as_ref().and_then(|faults| faults.probe()) {
             probe.note_lookup(part, end);

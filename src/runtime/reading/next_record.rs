@@ -4,7 +4,7 @@ use tokio::time::Instant;
 
 use oncelog_engine::{Offset, Refusal};
 
-use crate::owners::partition::readable::Readable;
+use crate::owners::partition::readable::ReadableLog;
 use crate::reading::FetchReader;
 
 /// The search goes on in steps that grow from the first to the second number of batches. Most begin at a record or at
@@ -45,7 +45,7 @@ impl FetchReader {
     /// Continues the search up to `end`, or until `deadline`. This function blocks on disk reads.
     pub fn search_next(
         &self,
-        log: &Readable,
+        log: &ReadableLog,
         next: &mut NextRecord,
         end: Offset,
         deadline: Instant,

@@ -2,9 +2,9 @@
 
 use crate::messages::{Outgoing, PartitionMessage};
 use crate::owners::partition::published::{Availability, SharedPartition};
-use crate::owners::partition::readable::{Readable, bounds};
+use crate::owners::partition::readable::{ReadableLog, bounds};
 use crate::reading::FetchReader;
-use crate::reading::Logs;
+use crate::reading::LogSource;
 use oncelog_engine::{PartitionId, Refusal};
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,12 +22,12 @@ impl FetchReader {
     ///
     /// # Errors
     /// Those of [`bounds`], and `NotLeaderOrFollower` if the partition does not open in time.
-    pub async fn readable(&self, part: PartitionId) -> Result<Readable, Refusal> {
+    pub async fn readable(&self, part: PartitionId) -> Result<ReadableLog, Refusal> {
         self.readable_within(part, OPEN_TIMEOUT).await
     }
 
     /// Like [`readable`](Self::readable), with a view that has every record that was acknowledged before the call (T-532).
-    pub async fn readable_with_acknowledged(&self, part: PartitionId) -> Result<Readable, Refusal> {
+    pub async fn readable_with_acknowledged(&self, part: PartitionId) -> Result<ReadableLog, Refusal> {
         self.await_acknowledged(part).await?;
         self.readable(part).await
     }
@@ -53,13 +53,13 @@ impl FetchReader {
 
     /// Like [`readable`](Self::readable), but waits only until `timeout` or shutdown, so that one partition does not
     /// delay the others in a request.
-    pub async fn readable_within(&self, part: PartitionId, timeout: Duration) -> Result<Readable, Refusal> {
+    pub async fn readable_within(&self, part: PartitionId, timeout: Duration) -> Result<ReadableLog, Refusal> {
         if let Some(readable) = self.readable_now(part) {
             return readable;
         }
         let shared = self.shared(part).ok_or(Refusal::UnknownTopicOrPartition)?;
         let mut watch = shared.watch();
-        if let Logs::Own { router, .. } = &self.logs {
+        if let LogSource::Own { router, .. } = &self.logs {
             router.deliver(Outgoing::Partition(part, PartitionMessage::Load));
         }
         let loaded = watch.wait_for(|now| now.availability != Availability::Unloaded);
@@ -68,7 +68,7 @@ impl FetchReader {
             () = tokio::time::sleep(timeout.clamp(MIN_OPEN_TIMEOUT, OPEN_TIMEOUT)) => false,
             () = self.stopping() => false,
         };
-        let readable = Readable::of(part, shared);
+        let readable = ReadableLog::of(part, shared);
         if !opened || readable.published.availability == Availability::Unloaded {
             return Err(Refusal::NotLeaderOrFollower);
         }
@@ -76,17 +76,17 @@ impl FetchReader {
     }
 
     /// Like [`readable`](Self::readable), but returns `None` instead of waiting.
-    pub fn readable_now(&self, part: PartitionId) -> Option<Result<Readable, Refusal>> {
+    pub fn readable_now(&self, part: PartitionId) -> Option<Result<ReadableLog, Refusal>> {
         let Some(shared) = self.shared(part) else { return Some(Err(Refusal::UnknownTopicOrPartition)) };
-        let readable = Readable::of(part, shared);
+        let readable = ReadableLog::of(part, shared);
         let loaded = readable.published.availability != Availability::Unloaded;
         loaded.then(|| bounds(&readable.published).map(|_| readable))
     }
 
     fn shared(&self, part: PartitionId) -> Option<Arc<SharedPartition>> {
         match &self.logs {
-            Logs::Own { router, .. } => router.partitions.slot(part).map(|slot| Arc::clone(&slot.shared)),
-            Logs::Followed(membership) => membership.logs.want(part),
+            LogSource::Own { router, .. } => router.partitions.slot(part).map(|slot| Arc::clone(&slot.shared)),
+            LogSource::Followed(membership) => membership.logs.want(part),
         }
     }
 }

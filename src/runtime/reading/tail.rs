@@ -5,11 +5,11 @@ use std::ops::Range;
 
 use tokio::time::Instant;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::{Offset, Refusal};
 
-use crate::owners::partition::published::{Published, Tail};
-use crate::owners::partition::readable::Readable;
+use crate::owners::partition::published::{EmptyTail, PartitionView};
+use crate::owners::partition::readable::ReadableLog;
 use crate::reading::FetchReader;
 
 /// The search goes backward in steps that grow from the first to the second number of offsets.
@@ -17,10 +17,10 @@ const FIRST_STEP: i64 = 4;
 const LARGEST_STEP: i64 = 4_096;
 
 impl FetchReader {
-    /// Extends the partition's [`Tail`] to the last stable offset. At `deadline` it stops, and the next call goes on.
+    /// Extends the partition's [`EmptyTail`] to the last stable offset. At `deadline` it stops, and the next call goes on.
     /// This function blocks on disk reads.
-    pub fn search_tail(&self, log: &Readable, deadline: Instant) -> Result<(), Refusal> {
-        let Published { log_start, last_stable, .. } = log.published;
+    pub fn search_tail(&self, log: &ReadableLog, deadline: Instant) -> Result<(), Refusal> {
+        let PartitionView { log_start, last_stable, .. } = log.published;
         let known = log.tail();
         if known.offsets.end > last_stable || Instant::now() >= deadline {
             return Ok(());
@@ -47,11 +47,11 @@ impl FetchReader {
             start = offsets.start;
             step = (step * 4).min(LARGEST_STEP);
         };
-        log.set_tail(Tail { offsets: start..last_stable, is_whole });
+        log.set_tail(EmptyTail { offsets: start..last_stable, is_whole });
         Ok(())
     }
 
-    fn last_committed_batch(&self, log: &Readable, offsets: &Range<Offset>) -> Result<Option<Header>, Refusal> {
+    fn last_committed_batch(&self, log: &ReadableLog, offsets: &Range<Offset>) -> Result<Option<BatchHeader>, Refusal> {
         let mut heads = self.batch_heads(log, offsets, usize::MAX)?;
         heads.retain(|head| head.records_in(offsets) > 0);
         let aborted = self.aborted_in(log, offsets)?;

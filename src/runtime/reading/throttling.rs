@@ -4,14 +4,14 @@
 use crate::events::warnings::WarningLog;
 use crate::reading::FetchReader;
 use oncelog_engine::access::Principal;
-use oncelog_engine::quota::{Direction, Usage};
-use oncelog_metrics::Quota;
+use oncelog_engine::quota::{QuotaDirection, QuotaUsage};
+use oncelog_metrics::QuotaLabel;
 use parking_lot::Mutex;
 use std::hash::{BuildHasher, RandomState};
 
 #[derive(Debug)]
 pub(crate) struct Throttling {
-    usage: Mutex<Usage>,
+    usage: Mutex<QuotaUsage>,
     /// Its keys are random, so a client cannot choose an id that shares the account of another.
     hasher: RandomState,
     log: WarningLog,
@@ -19,21 +19,21 @@ pub(crate) struct Throttling {
 
 impl Throttling {
     pub(crate) fn new(burst_ms: i64) -> Self {
-        Self { usage: Mutex::new(Usage::new(burst_ms)), hasher: RandomState::new(), log: WarningLog::default() }
+        Self { usage: Mutex::new(QuotaUsage::new(burst_ms)), hasher: RandomState::new(), log: WarningLog::default() }
     }
 }
 
 /// The quota that applies to one request.
-pub struct Meter<'a> {
+pub struct QuotaMeter<'a> {
     reader: &'a FetchReader,
-    direction: Direction,
+    direction: QuotaDirection,
     principal: &'a Principal,
     client_id: &'a str,
     account: u64,
     bytes_per_second: i64,
 }
 
-impl Meter<'_> {
+impl QuotaMeter<'_> {
     pub fn bytes_per_second(&self) -> usize {
         usize::try_from(self.bytes_per_second).unwrap_or(usize::MAX)
     }
@@ -46,8 +46,12 @@ impl Meter<'_> {
         let throttle_ms = throttling.usage.lock().charge(self.account, self.bytes_per_second, bytes, now.mono_ms);
         if throttle_ms > 0 {
             let (quota, what) = match self.direction {
-                Direction::Produce => (Quota::Produce, "a client is throttled because it exceeds producer_byte_rate"),
-                Direction::Fetch => (Quota::Fetch, "a client is throttled because it exceeds consumer_byte_rate"),
+                QuotaDirection::Produce => {
+                    (QuotaLabel::Produce, "a client is throttled because it exceeds producer_byte_rate")
+                }
+                QuotaDirection::Fetch => {
+                    (QuotaLabel::Fetch, "a client is throttled because it exceeds consumer_byte_rate")
+                }
             };
             self.reader.metrics().throttled(quota, throttle_ms);
             if let Some(silenced) = throttling.log.admits(what, now) {
@@ -65,16 +69,16 @@ impl FetchReader {
     /// Returns the quota of a client, if it has one. While no quota is set, this reads one flag.
     pub fn meter<'a>(
         &'a self,
-        direction: Direction,
+        direction: QuotaDirection,
         principal: &'a Principal,
         client_id: &'a str,
-    ) -> Option<Meter<'a>> {
+    ) -> Option<QuotaMeter<'a>> {
         if !self.may_have_quotas() || principal.is_operator() {
             return None;
         }
         let applied = self.access().quotas.applied(direction, principal.name(), client_id)?;
         let account = self.throttling.hasher.hash_one((direction, applied.shared_by));
-        Some(Meter {
+        Some(QuotaMeter {
             reader: self,
             direction,
             principal,

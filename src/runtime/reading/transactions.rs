@@ -8,12 +8,12 @@ use std::ops::Range;
 use tokio::time::Instant;
 
 use oncelog_engine::log::outline::{TxnExtent, extents};
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::partition::AbortedTxn;
 use oncelog_engine::txn::lost::BatchPicker;
 use oncelog_engine::{Offset, Outcome, Producer, Refusal, SortedMap};
 
 use super::FetchReader;
-use crate::owners::partition::readable::Readable;
+use crate::owners::partition::readable::ReadableLog;
 
 /// The most batch headers that one request reads around its records, and that the search for a marker holds.
 pub const MAX_HEADS: usize = 8_192;
@@ -40,7 +40,7 @@ pub struct FoundTxn {
 /// A search in one partition. It reads at most `max_heads` headers beyond the offsets that it is given.
 pub struct TxnSearch<'a> {
     pub reader: &'a FetchReader,
-    pub log: &'a Readable,
+    pub log: &'a ReadableLog,
     pub open: &'a OpenTxns,
     pub max_heads: usize,
     pub deadline: Instant,
@@ -99,7 +99,7 @@ impl TxnSearch<'_> {
     }
 
     /// Determines a transaction's outcome. `end` is the offset up to which headers were read.
-    fn resolve(&self, mut extent: TxnExtent, end: Offset, aborted: &[Aborted]) -> FoundTxn {
+    fn resolve(&self, mut extent: TxnExtent, end: Offset, aborted: &[AbortedTxn]) -> FoundTxn {
         let view = self.log.published;
         let aborted = aborted.iter().find(|txn| txn.holds(extent.producer.id, extent.first_offset));
         let mut open = self.open.iter().flat_map(|open| open.range(..=extent.first_offset));
@@ -130,7 +130,7 @@ impl FetchReader {
     /// by `deadline`. Returns `None` if the transaction is open.
     pub fn marker_time(
         &self,
-        log: &Readable,
+        log: &ReadableLog,
         producer: Producer,
         offset: Offset,
         deadline: Instant,
@@ -146,7 +146,7 @@ impl FetchReader {
     /// to which headers were read.
     fn extend_to_markers(
         &self,
-        log: &Readable,
+        log: &ReadableLog,
         txns: &mut [TxnExtent],
         mut from: Offset,
         mut heads_left: usize,
@@ -177,7 +177,7 @@ impl FetchReader {
     /// records are gone, or if that takes more than `heads_left` headers.
     pub fn record_ranges(
         &self,
-        log: &Readable,
+        log: &ReadableLog,
         producer: Producer,
         offsets: &Range<Offset>,
         heads_left: &mut usize,

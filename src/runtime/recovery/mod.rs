@@ -11,12 +11,12 @@ use std::sync::Arc;
 
 use oncelog_config::Durability;
 use oncelog_engine::coordinator::CoordinatorState;
-use oncelog_engine::coordinator::history::{Interruption, Recording};
-use oncelog_engine::coordinator::recover::Reconciled;
+use oncelog_engine::coordinator::history::{HistoryInterruption, HistoryRecording};
+use oncelog_engine::coordinator::recover::ReconciledTxn;
 use oncelog_engine::coordinator::rows::PartitionRow;
-use oncelog_engine::partition::{Grant, MarkerRequest};
+use oncelog_engine::partition::{MarkerRequest, WriteGrant};
 use oncelog_engine::txn::end::{MarkerState, PendingMarkers, after_failure};
-use oncelog_engine::txn::late::Carrier;
+use oncelog_engine::txn::late::CarrierConnection;
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet};
 use oncelog_store::disk::Disk;
 use oncelog_store::journal::ReplayedLog;
@@ -26,12 +26,12 @@ use crate::events::Event;
 use crate::messages::PartitionMessage;
 use crate::owners::partition::lifecycle::{MarkerWrite, marker_write, orphan_marker};
 use crate::owners::partition::load::PartitionSource;
-use crate::owners::partition::published::{Availability, OldestOpen, Published, SharedPartition};
-use crate::owners::partition::turn::Phase;
+use crate::owners::partition::published::{Availability, OldestOpen, PartitionView, SharedPartition};
+use crate::owners::partition::turn::StartupPhase;
 use crate::owners::partition::{PartitionOwner, PartitionSettings};
 use crate::recovery::losses::GapOrders;
 use crate::recovery::restored::{StoreRows, commit, fence_clients};
-use crate::scheduler::partitions::{MarkerBacklog, Partitions};
+use crate::scheduler::partitions::{MarkerBacklog, PartitionTable};
 
 /// The inputs of partition recovery.
 pub struct PartitionRecovery<'a> {
@@ -69,7 +69,7 @@ impl PartitionRecovery<'_> {
     /// # Errors
     /// Those of storing rows, and `Broken`. A damaged partition is quarantined. On a full disk, a partition stays out of
     /// service until its pending markers are written.
-    pub fn run(mut self, partitions: &Partitions) -> Result<(), StoreError> {
+    pub fn run(mut self, partitions: &PartitionTable) -> Result<(), StoreError> {
         let is_restored = oncelog_store::restored::is_marked(self.disk)?;
         self.coordinator.skip_producer_ids(self.now);
         let notes = self.complete_notes(is_restored)?;
@@ -94,17 +94,17 @@ impl PartitionRecovery<'_> {
 
     fn begin_history(&mut self, is_restored: bool) {
         let config = &self.settings.config;
-        let recording = config.transactions.history.then(|| Recording {
+        let recording = config.transactions.history.then(|| HistoryRecording {
             incarnation: self.settings.incarnation,
             is_relaxed: config.durability == Durability::Relaxed,
             reserve_bytes: self.settings.space.whole_reserve_bytes(),
         });
         let after = if is_restored {
-            Interruption::Restore
+            HistoryInterruption::Restore
         } else if self.may_lack_writes() {
-            Interruption::PowerCut
+            HistoryInterruption::PowerCut
         } else {
-            Interruption::Stop
+            HistoryInterruption::Stop
         };
         if let Some(gap) = self.coordinator.begin_history(recording, after, self.now) {
             tracing::warn!("the history of transactions gets a gap, because {}", gap.explanation());
@@ -116,7 +116,7 @@ impl PartitionRecovery<'_> {
         !(self.clean || self.settings.this_boot.is_reconciled() || self.settings.config.cluster.is_enabled)
     }
 
-    fn recover(&mut self, mut recovered: RecoveredPartitions, partitions: &Partitions) -> Result<(), StoreError> {
+    fn recover(&mut self, mut recovered: RecoveredPartitions, partitions: &PartitionTable) -> Result<(), StoreError> {
         if !self.clean {
             let opened = recovered.opened.len();
             let damaged = recovered.damaged.len();
@@ -141,7 +141,7 @@ impl PartitionRecovery<'_> {
             log_backlog(part, &backlog);
             partitions.add_unopened(part, source, self.open_in(part), backlog);
             let oldest_open = self.oldest_in(part);
-            let view = Published { oldest_open, ..Published::unavailable(Availability::Unloaded) };
+            let view = PartitionView { oldest_open, ..PartitionView::unavailable(Availability::Unloaded) };
             if let Some(slot) = partitions.slot(part) {
                 slot.shared.publish(view);
             }
@@ -149,7 +149,7 @@ impl PartitionRecovery<'_> {
         Ok(())
     }
 
-    fn open(&self, partitions: &Partitions, orders: &GapOrders) -> Result<RecoveredPartitions, StoreError> {
+    fn open(&self, partitions: &PartitionTable, orders: &GapOrders) -> Result<RecoveredPartitions, StoreError> {
         let needed = self.needed();
         let durable_ends = self.durable_ends();
         let mut recovered = RecoveredPartitions::default();
@@ -267,7 +267,7 @@ impl PartitionRecovery<'_> {
     fn write_pending_markers(
         &mut self,
         recovered: &mut RecoveredPartitions,
-        partitions: &Partitions,
+        partitions: &PartitionTable,
     ) -> Result<(), StoreError> {
         let decisions: Vec<(u64, PendingMarkers)> =
             self.coordinator.pending_decisions().map(|(decision_id, pending)| (decision_id, pending.clone())).collect();
@@ -296,14 +296,14 @@ impl PartitionRecovery<'_> {
     fn reconcile_open_txns(
         &mut self,
         recovered: &mut RecoveredPartitions,
-        partitions: &Partitions,
+        partitions: &PartitionTable,
     ) -> Result<(), StoreError> {
         let open: Vec<(PartitionId, Producer)> =
             recovered.opened.iter().flat_map(|(part, opened)| opened.undecided().map(|open| (*part, open))).collect();
         for (part, producer) in open {
             let marker = match self.coordinator.reconcile(producer, part, self.now) {
-                Reconciled::Known | Reconciled::Reopened => continue,
-                Reconciled::Orphan { marker } => marker,
+                ReconciledTxn::Known | ReconciledTxn::Reopened => continue,
+                ReconciledTxn::Orphan { marker } => marker,
             };
             // A snapshot can lack the row that added the partition, and the producer's id has been replaced since.
             if !self.coordinator.is_from_before_restore(producer) {
@@ -323,8 +323,13 @@ impl PartitionRecovery<'_> {
         for (id, txn, ongoing) in self.coordinator.open_transactions() {
             let txn_no = ongoing.number;
             let started_wall_ms = ongoing.started_wall_ms;
-            let grant =
-                Grant { txn: id.clone(), producer: txn.producer, txn_no, started_wall_ms, carrier: Carrier::default() };
+            let grant = WriteGrant {
+                txn: id.clone(),
+                producer: txn.producer,
+                txn_no,
+                started_wall_ms,
+                carrier: CarrierConnection::default(),
+            };
             for part in ongoing.parts.iter() {
                 grants.entry(*part).or_default().push(PartitionMessage::Grant(grant.clone()));
             }
@@ -332,7 +337,7 @@ impl PartitionRecovery<'_> {
         self.coordinator.markers_without_end().for_each(|(part, _)| drop(grants.remove(&part)));
         for (part, grants) in grants {
             if let Some(opened) = opened.get_mut(&part) {
-                opened.owner.turn_to_disk(grants, Phase::Startup, self.now)?;
+                opened.owner.turn_to_disk(grants, StartupPhase::Startup, self.now)?;
                 // Publish again, because the grant carries the transaction's start time.
                 opened.owner.publish();
             }
@@ -361,7 +366,7 @@ impl RecoveredPartitions {
         part: PartitionId,
         request: MarkerRequest,
         now: Now,
-        partitions: &Partitions,
+        partitions: &PartitionTable,
     ) -> Result<MarkerState, StoreError> {
         let again = after_failure(MarkerState::Due { at_mono_ms: now.mono_ms, tries: 0 }, now.mono_ms);
         if let Some((_, backlog)) = self.unopened.get_mut(&part) {
@@ -374,7 +379,7 @@ impl RecoveredPartitions {
         if opened.backlog.is_empty() {
             let turn = opened.owner.turn_to_disk(
                 vec![PartitionMessage::WriteMarkers(vec![(decision_id, request)])],
-                Phase::Startup,
+                StartupPhase::Startup,
                 now,
             )?;
             match (turn.damaged, marker_write(&turn.at_once)) {

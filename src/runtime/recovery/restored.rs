@@ -3,17 +3,17 @@
 //! The mark stays until recovery has finished, so an interrupted startup fences again. No client is served in between.
 
 use oncelog_engine::coordinator::CoordinatorState;
-use oncelog_engine::coordinator::restore::Replaced;
-use oncelog_engine::coordinator::rows::Rows;
+use oncelog_engine::coordinator::restore::ReplacedProducer;
+use oncelog_engine::coordinator::rows::ChangedRows;
 use oncelog_engine::{GroupId, Now, TransactionalId};
 use oncelog_metrics::FencingReason;
 use oncelog_store::StoreError;
 
-use crate::events::fencing::Fencing;
-use crate::events::{Event, Events};
+use crate::events::fencing::FencingEvent;
+use crate::events::{Event, EventReaders};
 
 /// Commits rows, and returns when they are durable.
-pub type StoreRows<'a> = &'a mut dyn FnMut(&Rows) -> Result<(), StoreError>;
+pub type StoreRows<'a> = &'a mut dyn FnMut(&ChangedRows) -> Result<(), StoreError>;
 
 /// Stores and adopts what the state has changed.
 pub(crate) fn commit(state: &mut CoordinatorState, store: StoreRows<'_>) -> Result<(), StoreError> {
@@ -28,7 +28,7 @@ pub(crate) fn commit(state: &mut CoordinatorState, store: StoreRows<'_>) -> Resu
 pub(crate) fn fence_clients(
     state: &mut CoordinatorState,
     store: StoreRows<'_>,
-    events: &Events,
+    events: &EventReaders,
     now: Now,
 ) -> Result<(), StoreError> {
     state.begin_after_restore();
@@ -36,12 +36,21 @@ pub(crate) fn fence_clients(
     let mut aborts = Vec::new();
     for id in &ids {
         let old_client = state.client_of(id).cloned();
-        let Replaced { old, new, aborted } = state.replace_producer(id, now).map_err(|refusal| {
+        let ReplacedProducer { old, new, aborted } = state.replace_producer(id, now).map_err(|refusal| {
             StoreError::Broken(format!("the transactional id {id} cannot be fenced after the restore: {refusal}"))
         })?;
         if aborted.is_some() {
             let reason = FencingReason::Restore;
-            aborts.push(Fencing { id: id.clone(), old, new, reason, old_client, new_client: None, aborts: true, now });
+            aborts.push(FencingEvent {
+                id: id.clone(),
+                old,
+                new,
+                reason,
+                old_client,
+                new_client: None,
+                aborts: true,
+                now,
+            });
         }
         commit_if_large(state, store)?;
     }

@@ -8,9 +8,9 @@ use std::time::Duration;
 use oncelog_clock::Clock;
 use oncelog_cluster::ClusterRows;
 use oncelog_config::{Config, Durability};
-use oncelog_engine::catalog::{Catalog, Defaults, Topic};
+use oncelog_engine::catalog::{Catalog, Topic, TopicDefaults};
 use oncelog_engine::coordinator::recover::LoadedRows;
-use oncelog_engine::coordinator::rows::{PartitionRow, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, PartitionRow};
 use oncelog_engine::coordinator::{CoordinatorLimits, CoordinatorState};
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::log::segments::partition_dir;
@@ -18,17 +18,17 @@ use oncelog_engine::{SortedMap, TopicId};
 use oncelog_store::disk::Disk;
 use oncelog_store::journal::{self, JournaledRows, OpenedJournal};
 use oncelog_store::log::remove_leftovers;
-use oncelog_store::meta::{Boot, CoordinatorStore, StoreWithReserve};
-use oncelog_store::space::Space;
+use oncelog_store::meta::{BootFacts, CoordinatorStore, StoreWithReserve};
+use oncelog_store::space::DiskSpace;
 use oncelog_store::{StoreError, this_boot};
 
 use super::PartitionRecovery;
-use crate::events::Events;
+use crate::events::EventReaders;
 use crate::owners::coordinator::CoordinatorSettings;
 use crate::owners::group_commit::{CommitStorage, FlushRows, GroupCommit};
 use crate::owners::partition::load::PartitionSource;
 use crate::owners::partition::{PartitionSettings, UnverifiedTotal};
-use crate::scheduler::partitions::Partitions;
+use crate::scheduler::partitions::PartitionTable;
 
 /// How many times to retry a commit that a cluster's store is too busy for.
 const BUSY_TRIES: u32 = 600;
@@ -36,9 +36,9 @@ const BUSY_TRIES: u32 = 600;
 /// A data directory whose rows can be read, before recovery.
 pub struct DataDir {
     pub disk: Arc<dyn Disk>,
-    pub space: Arc<Space>,
+    pub space: Arc<DiskSpace>,
     pub rows: RowStore,
-    pub boot: Boot,
+    pub boot: BootFacts,
     pub flush_rows: FlushRows,
     pub recovery_point_bytes: u64,
     pub unverified: UnverifiedTotal,
@@ -62,11 +62,11 @@ impl<T: CoordinatorStore + JournaledRows> LocalStore for T {}
 pub type WrapStore<'a> = Box<dyn FnOnce(Box<dyn CoordinatorStore>, &LoadedRows) -> Box<dyn CoordinatorStore> + 'a>;
 
 /// What recovery needs besides the data.
-pub struct Recovery<'a> {
+pub struct RecoveryInputs<'a> {
     pub config: Arc<Config>,
     pub clock: Clock,
-    pub events: Events,
-    pub defaults: Defaults,
+    pub events: EventReaders,
+    pub defaults: TopicDefaults,
     pub limits: CoordinatorLimits,
     pub wrap_store: WrapStore<'a>,
     pub source: &'a dyn Fn(&Catalog, &PartitionRow) -> Option<PartitionSource>,
@@ -75,22 +75,22 @@ pub struct Recovery<'a> {
 }
 
 /// The recovered state, all of it on disk. No thread uses it yet.
-pub struct Recovered {
+pub struct RecoveredState {
     pub state: CoordinatorState,
     pub store: Box<dyn CoordinatorStore>,
     pub settings: CoordinatorSettings,
-    pub partitions: Partitions,
+    pub partitions: PartitionTable,
     pub part_settings: PartitionSettings,
-    pub boot: Boot,
+    pub boot: BootFacts,
 }
 
-impl Recovery<'_> {
-    pub fn run(self, data_dir: DataDir) -> Result<Recovered, StoreError> {
+impl RecoveryInputs<'_> {
+    pub fn run(self, data_dir: DataDir) -> Result<RecoveredState, StoreError> {
         let disk = Arc::clone(&data_dir.disk);
         self.recover(data_dir).inspect_err(|error| this_boot::forget_after(&*disk, error))
     }
 
-    fn recover(self, data_dir: DataDir) -> Result<Recovered, StoreError> {
+    fn recover(self, data_dir: DataDir) -> Result<RecoveredState, StoreError> {
         let Self { config, clock, events, defaults, limits, wrap_store, source, busy_pause } = self;
         let DataDir { disk, space, rows, boot, flush_rows, recovery_point_bytes, unverified } = data_dir;
         let settings = CoordinatorSettings::new(&config, boot.starts.current(), defaults);
@@ -122,7 +122,7 @@ impl Recovery<'_> {
             this_boot,
         };
         let mut store = with_reserve(store, &part_settings);
-        let partitions = Partitions::new(part_settings.clone(), clock.clone());
+        let partitions = PartitionTable::new(part_settings.clone(), clock.clone());
         let catalog = Arc::clone(state.stored_catalog());
         remove_deleted_topics(&*disk, &catalog, &boot.starts)?;
         let recovery = PartitionRecovery {
@@ -138,14 +138,14 @@ impl Recovery<'_> {
         recovery.run(&partitions)?;
         partitions.damages().recall(&disk, &|part| partitions.slot(part).is_some());
         part_settings.this_boot.record_reconciled()?;
-        Ok(Recovered { state, store, settings, partitions, part_settings, boot })
+        Ok(RecoveredState { state, store, settings, partitions, part_settings, boot })
     }
 }
 
 /// A cluster refuses commits while its replica of `meta.db` is behind, as it can be when a restore changes every row.
 fn commit_at_startup(
     store: &mut dyn CoordinatorStore,
-    rows: &Rows,
+    rows: &ChangedRows,
     config: &Config,
     pause: Duration,
 ) -> Result<(), StoreError> {
@@ -161,7 +161,7 @@ fn commit_at_startup(
 pub(crate) fn replay_journal(
     config: &Config,
     disk: &Arc<dyn Disk>,
-    space: &Space,
+    space: &DiskSpace,
     rows: RowStore,
 ) -> Result<(Box<dyn CoordinatorStore>, OpenedJournal), StoreError> {
     let (mut store, journal_id) = match rows {

@@ -10,16 +10,16 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::{self, Header, add_sequence};
-use oncelog_engine::coordinator::unfinished::Numbered;
+use oncelog_engine::batch::{self, BatchHeader, add_sequence};
+use oncelog_engine::coordinator::unfinished::NumberedTxn;
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::txn::Addition;
+use oncelog_engine::txn::TxnAddition;
 use oncelog_engine::txn::lost::{BatchPicker, NoReplay, TxnRecords, replay_id};
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
 
-use crate::broker::{Batch, expect_reply};
+use crate::broker::{ValidatedBatch, expect_reply};
 use crate::messages::{Command, Reply};
-use crate::reading::log_reads::Batches;
+use crate::reading::log_reads::ReadBatches;
 
 /// The timeout of a replay's transaction, which starts again with each step. A restart ends the transaction at once.
 pub const TIMEOUT_MS: i32 = 900_000;
@@ -32,10 +32,10 @@ pub trait ReplayCalls {
     fn request(&self, command: Command) -> impl Future<Output = Result<Reply, Refusal>>;
 
     /// Reads some batches from the start of the range. There are none only if the log has none in all of it.
-    fn read(&self, part: PartitionId, offsets: Range<Offset>) -> impl Future<Output = Result<Batches, Refusal>>;
+    fn read(&self, part: PartitionId, offsets: Range<Offset>) -> impl Future<Output = Result<ReadBatches, Refusal>>;
 
     /// Returns when all batches are on disk.
-    fn append(&self, part: PartitionId, batches: Vec<Batch>) -> impl Future<Output = Result<(), Refusal>>;
+    fn append(&self, part: PartitionId, batches: Vec<ValidatedBatch>) -> impl Future<Output = Result<(), Refusal>>;
 
     /// Waits before a request is sent again.
     fn pause(&self) -> impl Future<Output = ()>;
@@ -60,7 +60,7 @@ impl From<Refusal> for ReplayError {
 
 /// What a lost commit has in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Found {
+pub struct LostRecords {
     pub part: PartitionId,
     pub records: u64,
     pub bytes: u64,
@@ -72,24 +72,24 @@ struct Writing {
     producer: Producer,
 }
 
-pub struct Replay<'a, C> {
+pub struct CommitReplay<'a, C> {
     calls: &'a C,
-    lost: &'a Numbered,
+    lost: &'a NumberedTxn,
 }
 
-impl<'a, C: ReplayCalls> Replay<'a, C> {
-    pub fn new(calls: &'a C, lost: &'a Numbered) -> Self {
+impl<'a, C: ReplayCalls> CommitReplay<'a, C> {
+    pub fn new(calls: &'a C, lost: &'a NumberedTxn) -> Self {
         Self { calls, lost }
     }
 
     /// Reads all records that a replay would write.
-    pub async fn inspect(&self) -> Result<Vec<Found>, ReplayError> {
+    pub async fn inspect(&self) -> Result<Vec<LostRecords>, ReplayError> {
         self.lost.txn.check_replay(true).map_err(ReplayError::Refused)?;
         self.copy_all(None).await
     }
 
     /// Writes the records and commits them. It reads them twice, so that a refusal leaves no aborted ones.
-    pub async fn run(&self, forced: bool) -> Result<Vec<Found>, ReplayError> {
+    pub async fn run(&self, forced: bool) -> Result<Vec<LostRecords>, ReplayError> {
         self.lost.txn.check_replay(forced).map_err(ReplayError::Refused)?;
         self.copy_all(None).await?;
         let id = replay_id(self.lost.number);
@@ -111,12 +111,12 @@ impl<'a, C: ReplayCalls> Replay<'a, C> {
         }
     }
 
-    async fn write(&self, writing: &Writing) -> Result<Vec<Found>, ReplayError> {
-        self.add(writing, Addition::of_parts(self.lost.txn.parts.iter().map(|(part, _)| *part))).await?;
+    async fn write(&self, writing: &Writing) -> Result<Vec<LostRecords>, ReplayError> {
+        self.add(writing, TxnAddition::of_parts(self.lost.txn.parts.iter().map(|(part, _)| *part))).await?;
         self.copy_all(Some(writing)).await
     }
 
-    async fn add(&self, Writing { id, producer }: &Writing, addition: Addition) -> Result<(), Refusal> {
+    async fn add(&self, Writing { id, producer }: &Writing, addition: TxnAddition) -> Result<(), Refusal> {
         let add = Command::Add { id: id.clone(), producer: *producer, addition, client: None, is_implicit: false };
         self.request(add).await.map(drop)
     }
@@ -128,7 +128,7 @@ impl<'a, C: ReplayCalls> Replay<'a, C> {
     }
 
     /// Without `writing`, it only reads.
-    async fn copy_all(&self, writing: Option<&Writing>) -> Result<Vec<Found>, ReplayError> {
+    async fn copy_all(&self, writing: Option<&Writing>) -> Result<Vec<LostRecords>, ReplayError> {
         let mut all = Vec::with_capacity(self.lost.txn.parts.len());
         for (part, records) in &self.lost.txn.parts {
             let found = match *records {
@@ -153,17 +153,17 @@ impl<'a, C: ReplayCalls> Replay<'a, C> {
         first: Offset,
         last: Offset,
         writing: Option<&Writing>,
-    ) -> Result<Option<Found>, Refusal> {
+    ) -> Result<Option<LostRecords>, Refusal> {
         let mut picker = BatchPicker::new(self.lost.txn.producer, first, last);
-        let mut found = Found { part, records: 0, bytes: 0 };
+        let mut found = LostRecords { part, records: 0, bytes: 0 };
         let mut sequence = 0;
         let mut from = first;
         while from <= last {
             if let Some(writing) = writing {
                 // An addition that changes nothing starts the timeout again.
-                self.add(writing, Addition::of_parts([part])).await?;
+                self.add(writing, TxnAddition::of_parts([part])).await?;
             }
-            let Batches { bytes, next_offset } = self.read(part, from..last.saturating_add(1)).await?;
+            let ReadBatches { bytes, next_offset } = self.read(part, from..last.saturating_add(1)).await?;
             if bytes.is_empty() {
                 break;
             }
@@ -194,7 +194,7 @@ impl<'a, C: ReplayCalls> Replay<'a, C> {
         self.calls.request(command).await
     }
 
-    async fn read(&self, part: PartitionId, offsets: Range<Offset>) -> Result<Batches, Refusal> {
+    async fn read(&self, part: PartitionId, offsets: Range<Offset>) -> Result<ReadBatches, Refusal> {
         for _ in 1..TRIES {
             match self.calls.read(part, offsets.clone()).await {
                 Err(Refusal::RequestTimedOut) => self.calls.pause().await,
@@ -207,10 +207,10 @@ impl<'a, C: ReplayCalls> Replay<'a, C> {
 
 impl Writing {
     /// The copy keeps its times even on a topic with `LogAppendTime`.
-    fn copy_of(&self, stored: &[u8], sequence: i32) -> Result<Batch, Refusal> {
+    fn copy_of(&self, stored: &[u8], sequence: i32) -> Result<ValidatedBatch, Refusal> {
         let bytes = Bytes::from(batch::sent_by(stored, self.producer, sequence));
-        Ok(Batch {
-            header: Header::read(&bytes).ok_or(Refusal::CorruptMessage)?,
+        Ok(ValidatedBatch {
+            header: BatchHeader::read(&bytes).ok_or(Refusal::CorruptMessage)?,
             bytes,
             id: Some(self.id.clone()),
             durable: true,

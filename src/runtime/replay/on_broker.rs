@@ -8,10 +8,10 @@ use futures_util::future::join_all;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 
 use super::ReplayCalls;
-use crate::broker::{Batch, Broker};
+use crate::broker::{Broker, ValidatedBatch};
 use crate::messages::{Command, Reply};
 use crate::owners::partition::readable::whole_bounds;
-use crate::reading::log_reads::{Batches, Portion, ReadRange};
+use crate::reading::log_reads::{ReadBatches, ReadPortion, ReadRange};
 
 /// How much is read, and then written with one flush.
 const STEP_BYTES: usize = 1 << 20;
@@ -23,7 +23,7 @@ impl ReplayCalls for Broker {
     }
 
     /// The batches count among those of Fetch responses until they are dropped.
-    async fn read(&self, part: PartitionId, offsets: Range<Offset>) -> Result<Batches, Refusal> {
+    async fn read(&self, part: PartitionId, offsets: Range<Offset>) -> Result<ReadBatches, Refusal> {
         let reader = self.reader();
         let log = reader.readable(part).await?;
         let limit = offsets.end.min(whole_bounds(&log.published)?.high_watermark);
@@ -34,15 +34,15 @@ impl ReplayCalls for Broker {
             let range =
                 ReadRange { from: offsets.start, limit, max_bytes, at_least_one: true, reserved_bytes: max_bytes };
             match reader.read(&log, range).await? {
-                Portion::Batches(Batches { bytes, next_offset }) => {
-                    return Ok(Batches { bytes: reserved.bind_all(bytes), next_offset });
+                ReadPortion::Batches(ReadBatches { bytes, next_offset }) => {
+                    return Ok(ReadBatches { bytes: reserved.bind_all(bytes), next_offset });
                 }
-                Portion::Larger(header) => max_bytes = header.size().ok_or(Refusal::CorruptMessage)?,
+                ReadPortion::Larger(header) => max_bytes = header.size().ok_or(Refusal::CorruptMessage)?,
             }
         }
     }
 
-    async fn append(&self, part: PartitionId, batches: Vec<Batch>) -> Result<(), Refusal> {
+    async fn append(&self, part: PartitionId, batches: Vec<ValidatedBatch>) -> Result<(), Refusal> {
         let stored = batches.into_iter().map(|batch| self.produce(part, batch, None));
         join_all(stored).await.into_iter().try_for_each(|result| result.map(drop).map_err(|refused| refused.refusal))
     }

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::waiting::wakeup::Wakeup;
+use crate::waiting::wakeup::ThreadWakeup;
 use parking_lot::{Mutex, MutexGuard};
 
 use oncelog_clock::Clock;
@@ -28,9 +28,9 @@ const LIGHT_PARTITIONS: usize = 128;
 const IDLE_MS: u16 = 200;
 
 /// Holds the coordinator's messages, and the coordinator itself between turns.
-pub struct Inbox {
+pub struct CoordinatorInbox {
     state: Mutex<InboxState>,
-    changed: Wakeup,
+    changed: ThreadWakeup,
     clock: Clock,
     pub stalls: StallWatch,
 }
@@ -102,10 +102,10 @@ impl Messages {
     }
 }
 
-impl Inbox {
+impl CoordinatorInbox {
     /// Creates an inbox whose messages wait until [`run`](Self::run) is called.
     pub fn new(clock: Clock, stalls: StallWatch) -> Self {
-        Self { state: Mutex::default(), changed: Wakeup::default(), clock, stalls }
+        Self { state: Mutex::default(), changed: ThreadWakeup::default(), clock, stalls }
     }
 
     /// Queues a message. The caller must call [`request_turn`](Self::request_turn) after its last one.
@@ -178,7 +178,7 @@ pub struct ThreadTurn {
 }
 
 /// The coordinator's thread.
-impl Inbox {
+impl CoordinatorInbox {
     /// Runs turns until `Stop` arrives. Returns the store for a clean shutdown, or `None` if storage failed.
     pub fn run(&self, owner: Coordinator, router: &Router) -> Option<Box<dyn CoordinatorStore>> {
         let mut owner = Box::new(owner);
@@ -235,7 +235,7 @@ impl Inbox {
 
 /// The two halves of the thread's wait, for the simulator.
 #[cfg(any(test, feature = "testing"))]
-impl Inbox {
+impl CoordinatorInbox {
     /// Returns whether the thread now sleeps until its [`wakeup`](Self::wakeup).
     pub fn begin_wait(&self, owner: Box<Coordinator>, router: &Router) -> bool {
         let mut state = self.state.lock();
@@ -246,7 +246,7 @@ impl Inbox {
         self.take_back(self.state.lock(), false)
     }
 
-    pub fn wakeup(&self) -> &Wakeup {
+    pub fn wakeup(&self) -> &ThreadWakeup {
         &self.changed
     }
 }

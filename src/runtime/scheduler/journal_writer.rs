@@ -6,10 +6,10 @@ use std::time::Duration;
 use oncelog_clock::Clock;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
-use oncelog_store::journal::Frame;
+use oncelog_store::journal::JournalFrame;
 
 use crate::scheduler::gathering::{Counts, Gathering, Verdict, Wait};
-use crate::scheduler::rounds::Runner;
+use crate::scheduler::rounds::RoundRunner;
 use crate::scheduler::router::Router;
 
 /// A frame with this many entries shows that several producers are busy. Rounds hold turns back while it is written.
@@ -64,22 +64,22 @@ struct Released {
 /// The steps of the thread, between which other threads run.
 pub struct JournalWriter<'a> {
     router: &'a Router,
-    runner: Runner<'a>,
+    runner: RoundRunner<'a>,
     clock: &'a Clock,
     buffer: Vec<u8>,
     released: Option<Released>,
 }
 
-fn is_shared(frame: &Frame) -> bool {
+fn is_shared(frame: &JournalFrame) -> bool {
     frame.has_file() && frame.entry_count() >= SHARED_ENTRIES
 }
 
 impl<'a> JournalWriter<'a> {
     pub fn new(router: &'a Router, clock: &'a Clock) -> Self {
-        Self { router, runner: Runner::new(router, clock), clock, buffer: Vec::new(), released: None }
+        Self { router, runner: RoundRunner::new(router, clock), clock, buffer: Vec::new(), released: None }
     }
 
-    pub fn begin(&self, frame: &Frame) {
+    pub fn begin(&self, frame: &JournalFrame) {
         if is_shared(frame) {
             self.router.rounds.begin_flush();
         }
@@ -87,7 +87,7 @@ impl<'a> JournalWriter<'a> {
 
     /// Writes the frame and delivers what has waited for it. Returns whether this thread has replaced that of the rounds,
     /// and so must call [`stand_in`](Self::stand_in).
-    pub fn write(&mut self, frame: &Frame) -> Result<bool, StoreError> {
+    pub fn write(&mut self, frame: &JournalFrame) -> Result<bool, StoreError> {
         let router = self.router;
         let commits = router.partitions.commits();
         let mut stands_in = false;
@@ -105,7 +105,7 @@ impl<'a> JournalWriter<'a> {
         Ok(stands_in)
     }
 
-    pub fn stand_in(&mut self, frame: &Frame) {
+    pub fn stand_in(&mut self, frame: &JournalFrame) {
         if is_shared(frame) {
             // The responses go first, so that the requests which arrive meanwhile join the next frame.
             self.runner.round();

@@ -5,13 +5,13 @@
 //!
 //! | Work | Runs in a round if | Otherwise on | Decided by |
 //! |---|---|---|---|
-//! | Reading a connection's requests | They are small Produce, transaction, OffsetCommit or Heartbeat requests, and the rounds are not offloaded | The connection's own task | `is_light` in `broker/net/requests.rs`, `Rounds::offer_connection` |
-//! | A coordinator turn | All messages are light, no timer is due, the commit waits for no disk, and the rounds are neither offloaded nor stalled | `coordinator` | `Inbox::request_turn`, `Inbox::turn_in_round` |
-//! | A turn of a loaded partition | Its messages are light, and the rounds are not stalled | The pool `partitions` | `Partitions::send`, `Partitions::turn_in_round` |
-//! | Opening or deleting a partition, and the markers of a wide transaction | Never | The pool `files` | `Partitions::queue_turn`, `Partitions::send_background` |
-//! | Opening a partition that must download first | Never | The pool `cold-logs` | `Partitions::run` |
-//! | A turn that starts a new segment, on a single node | Never | The pool `rolls` | `Partitions::run` |
-//! | Flushing a large append in its own file | Never | The pool that ran the turn, or `partitions` after a round | `Partitions::sync` |
+//! | Reading a connection's requests | They are small Produce, transaction, OffsetCommit or Heartbeat requests, and the rounds are not offloaded | The connection's own task | `is_light` in `broker/net/requests.rs`, `RoundQueue::offer_connection` |
+//! | A coordinator turn | All messages are light, no timer is due, the commit waits for no disk, and the rounds are neither offloaded nor stalled | `coordinator` | `CoordinatorInbox::request_turn`, `CoordinatorInbox::turn_in_round` |
+//! | A turn of a loaded partition | Its messages are light, and the rounds are not stalled | The pool `partitions` | `PartitionTable::send`, `PartitionTable::turn_in_round` |
+//! | Opening or deleting a partition, and the markers of a wide transaction | Never | The pool `files` | `PartitionTable::queue_turn`, `PartitionTable::send_background` |
+//! | Opening a partition that must download first | Never | The pool `cold-logs` | `PartitionTable::run` |
+//! | A turn that starts a new segment, on a single node | Never | The pool `rolls` | `PartitionTable::run` |
+//! | Flushing a large append in its own file | Never | The pool that ran the turn, or `partitions` after a round | `PartitionTable::sync` |
 //! | Writing and flushing the journal | Never | `journal` | [`journal_writer::run`] |
 //!
 //! A round runs on the thread `rounds`. After a flush it runs on `journal` instead, if both threads are otherwise idle. The rounds

@@ -9,12 +9,12 @@ use std::ffi::{OsStr, OsString};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use oncelog_store::error::Damage;
+use oncelog_store::error::DataDamage;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use oncelog_clock::Clock;
-use oncelog_cluster::Writer;
-use oncelog_engine::batch::Header;
+use oncelog_cluster::LeaderWriter;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::partition::MarkerRequest;
@@ -24,15 +24,15 @@ use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{ReadAt, ReadKind};
 use oncelog_store::disk::FlushRoute;
 use oncelog_store::log::uncached_for_opening;
-use oncelog_store::space::Space;
+use oncelog_store::space::DiskSpace;
 use oncelog_store::this_boot::ThisBoot;
 
 use crate::events::warnings::WarningLog;
 use crate::messages::{PartitionConfig, PartitionMessage, SealReport};
-use crate::owners::backup::{BackupFiles, Backups, FilesLookup};
-use crate::owners::damage::Damages;
+use crate::owners::backup::{BackupFiles, BackupState, FilesLookup};
+use crate::owners::damage::DamageRegistry;
 use crate::owners::group_commit::GroupCommit;
-use crate::owners::partition::lifecycle::Lifecycle;
+use crate::owners::partition::lifecycle::PartitionLifecycle;
 use crate::owners::partition::load::PartitionSource;
 use crate::owners::partition::ownerless::reply_gone;
 use crate::owners::partition::producer_count::{excludes_transactions, expiry_interval_ms, is_full};
@@ -40,16 +40,16 @@ use crate::owners::partition::published::{Availability, SharedPartition};
 use crate::owners::partition::{LIGHT_BYTES, PartitionOwner, PartitionSettings, PendingFlush};
 use crate::scheduler::rounds::Urgency;
 use crate::scheduler::router::Router;
-use crate::scheduler::uploads::Uploads;
+use crate::scheduler::uploads::PendingUploads;
 use crate::waiting::work_queue::WorkQueue;
+pub use slot::PartitionSlot;
 use slot::Scheduled;
-pub use slot::Slot;
 
 /// Markers that recovery could not write yet, each with its decision id.
 pub type MarkerBacklog = Vec<(u64, MarkerRequest)>;
 
 #[derive(Debug, Clone, Copy)]
-pub enum Pool {
+pub enum ThreadPool {
     Turns,
     /// Opens partitions, deletes their files and writes the markers of wide transactions. One request can ask that of
     /// thousands, and commits must not wait for them.
@@ -57,41 +57,41 @@ pub enum Pool {
     /// In cluster mode, opens the partitions that have to download for that. No other partition waits for them.
     Cold,
     /// On a single node, starts new segments. The partitions of a topic often fill at the same moment, and on all threads
-    /// of [`Pool::Turns`] their flushes would delay those of the journal.
+    /// of [`ThreadPool::Turns`] their flushes would delay those of the journal.
     Rolls,
 }
 
 enum Work {
-    Turn(Arc<Slot>),
+    Turn(Arc<PartitionSlot>),
     /// A turn, unless another message has taken it over by then.
-    Background(Arc<Slot>),
-    Flush(Arc<Slot>, Box<PendingFlush>),
+    Background(Arc<PartitionSlot>),
+    Flush(Arc<PartitionSlot>, Box<PendingFlush>),
 }
 
 /// All partitions of the broker. The methods form four groups: adding and removing partitions, inspecting them, running
 /// turns ([`send`](Self::send), then `step`, then `sync` for a large append), and shutdown.
-pub struct Partitions {
-    slots: RwLock<SortedMap<PartitionId, Arc<Slot>>>,
+pub struct PartitionTable {
+    slots: RwLock<SortedMap<PartitionId, Arc<PartitionSlot>>>,
     settings: PartitionSettings,
     clock: Clock,
     work: WorkQueue<Work>,
-    /// See [`Pool::Files`].
+    /// See [`ThreadPool::Files`].
     file_work: WorkQueue<Work>,
     cold_work: WorkQueue<Work>,
     roll_work: WorkQueue<Work>,
     /// The flushes that wait for the bucket, in cluster mode.
-    uploads: Uploads<(Arc<Slot>, Box<PendingFlush>)>,
+    uploads: PendingUploads<(Arc<PartitionSlot>, Box<PendingFlush>)>,
     /// The number of partitions that are flushing, or delivering the messages that a flush released.
     flushing: AtomicUsize,
     /// A quarantine is copied here, so that a readiness check need not wait for a turn.
-    damages: Damages,
+    damages: DamageRegistry,
     waiting_for_space: Mutex<SortedSet<PartitionId>>,
-    /// Deleted partitions whose directory may still exist, by [`Slot::dir`].
-    deleted: Mutex<SortedMap<OsString, Vec<Arc<Slot>>>>,
+    /// Deleted partitions whose directory may still exist, by [`PartitionSlot::dir`].
+    deleted: Mutex<SortedMap<OsString, Vec<Arc<PartitionSlot>>>>,
 }
 
 /// Adding and removing partitions.
-impl Partitions {
+impl PartitionTable {
     pub fn new(settings: PartitionSettings, clock: Clock) -> Self {
         Self {
             slots: RwLock::default(),
@@ -101,9 +101,9 @@ impl Partitions {
             file_work: WorkQueue::default(),
             cold_work: WorkQueue::default(),
             roll_work: WorkQueue::default(),
-            uploads: Uploads::default(),
+            uploads: PendingUploads::default(),
             flushing: AtomicUsize::new(0),
-            damages: Damages::default(),
+            damages: DamageRegistry::default(),
             waiting_for_space: Mutex::default(),
             deleted: Mutex::default(),
         }
@@ -112,7 +112,7 @@ impl Partitions {
     /// Adds a partition; it is loaded at its first message.
     pub fn add(&self, part: PartitionId, source: PartitionSource) {
         let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.settings)));
-        let lifecycle = Lifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
+        let lifecycle = PartitionLifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
         self.put_slot(part, shared, lifecycle);
     }
 
@@ -126,7 +126,7 @@ impl Partitions {
         known: Vec<Producer>,
         backlog: MarkerBacklog,
     ) {
-        let lifecycle = Lifecycle::loaded(owner, self.settings.clone(), Arc::clone(&shared));
+        let lifecycle = PartitionLifecycle::loaded(owner, self.settings.clone(), Arc::clone(&shared));
         let lifecycle = lifecycle.with_known_open(known).with_pending_markers(backlog);
         self.put_slot(part, shared, lifecycle);
     }
@@ -141,33 +141,39 @@ impl Partitions {
         backlog: MarkerBacklog,
     ) {
         let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.settings)));
-        let lifecycle = Lifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
+        let lifecycle = PartitionLifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
         let lifecycle = lifecycle.with_known_open(known).with_pending_markers(backlog);
         self.put_slot(part, shared, lifecycle);
     }
 
     /// Adds a partition that recovery found damaged.
-    pub(crate) fn add_damaged(&self, part: PartitionId, damage: Damage, source: PartitionSource) {
+    pub(crate) fn add_damaged(&self, part: PartitionId, damage: DataDamage, source: PartitionSource) {
         let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.settings)));
-        let lifecycle =
-            Lifecycle::damaged(part, damage, source, self.settings.clone(), Arc::clone(&shared), self.clock.now());
+        let lifecycle = PartitionLifecycle::damaged(
+            part,
+            damage,
+            source,
+            self.settings.clone(),
+            Arc::clone(&shared),
+            self.clock.now(),
+        );
         self.record_quarantine(&lifecycle, &shared);
         self.put_slot(part, shared, lifecycle);
     }
 
-    fn record_quarantine(&self, lifecycle: &Lifecycle, shared: &SharedPartition) {
+    fn record_quarantine(&self, lifecycle: &PartitionLifecycle, shared: &SharedPartition) {
         if let Some(damage) = lifecycle.damage() {
             let read = ReadAt { from: shared.published().high_watermark.max(0), kind: ReadKind::Opening };
             self.damages.record(lifecycle.part(), read, damage);
         }
     }
 
-    fn put_slot(&self, part: PartitionId, shared: Arc<SharedPartition>, lifecycle: Lifecycle) {
+    fn put_slot(&self, part: PartitionId, shared: Arc<SharedPartition>, lifecycle: PartitionLifecycle) {
         if lifecycle.waits_for_space() {
             self.waiting_for_space.lock().insert(part);
         }
         let dir = lifecycle.dir().map(|dir| dir.as_os_str().to_ascii_lowercase()).unwrap_or_default();
-        let slot = Slot { shared, dir, mailbox: Mutex::default(), lifecycle: Mutex::new(lifecycle) };
+        let slot = PartitionSlot { shared, dir, mailbox: Mutex::default(), lifecycle: Mutex::new(lifecycle) };
         self.slots.write().insert(part, Arc::new(slot));
     }
 
@@ -202,7 +208,7 @@ impl Partitions {
         }
     }
 
-    fn forget_deleted(&self, gone: &Arc<Slot>) {
+    fn forget_deleted(&self, gone: &Arc<PartitionSlot>) {
         let mut deleted = self.deleted.lock();
         let Some(slots) = deleted.get_mut(&gone.dir) else { return };
         slots.retain(|slot| !Arc::ptr_eq(slot, gone));
@@ -213,8 +219,8 @@ impl Partitions {
 }
 
 /// Inspection.
-impl Partitions {
-    pub fn backups(&self) -> &Backups {
+impl PartitionTable {
+    pub fn backups(&self) -> &BackupState {
         &self.settings.backups
     }
 
@@ -227,11 +233,12 @@ impl Partitions {
     /// `unopened` holds earlier lookups, each valid until its partition is opened.
     pub fn files(&self, unopened: &SortedMap<PartitionId, FilesLookup>) -> Result<Vec<BackupFiles>, String> {
         let slots = self.slots.read();
-        let located = |(part, slot): (&PartitionId, &Arc<Slot>)| slot.lifecycle.lock().files(unopened.get(part));
+        let located =
+            |(part, slot): (&PartitionId, &Arc<PartitionSlot>)| slot.lifecycle.lock().files(unopened.get(part));
         slots.iter().filter_map(|slot| located(slot).transpose()).collect()
     }
 
-    pub fn damages(&self) -> &Damages {
+    pub fn damages(&self) -> &DamageRegistry {
         &self.damages
     }
 
@@ -247,24 +254,25 @@ impl Partitions {
         &self.settings.this_boot
     }
 
-    pub fn space(&self) -> &Space {
+    pub fn space(&self) -> &DiskSpace {
         &self.settings.space
     }
 
     /// Hands the partitions to the test harness, which has no threads.
     #[cfg(any(test, feature = "testing"))]
-    pub(crate) fn into_lifecycles(self) -> SortedMap<PartitionId, (Arc<SharedPartition>, Lifecycle)> {
+    pub(crate) fn into_lifecycles(self) -> SortedMap<PartitionId, (Arc<SharedPartition>, PartitionLifecycle)> {
         let slots = self.slots.into_inner().into_iter();
-        let lifecycle =
-            |(part, slot)| Arc::into_inner(slot).map(|slot: Slot| (part, (slot.shared, slot.lifecycle.into_inner())));
+        let lifecycle = |(part, slot)| {
+            Arc::into_inner(slot).map(|slot: PartitionSlot| (part, (slot.shared, slot.lifecycle.into_inner())))
+        };
         slots.filter_map(lifecycle).collect()
     }
 
-    pub fn slot(&self, part: PartitionId) -> Option<Arc<Slot>> {
+    pub fn slot(&self, part: PartitionId) -> Option<Arc<PartitionSlot>> {
         self.slots.read().get(&part).cloned()
     }
 
-    pub fn all(&self) -> Vec<(PartitionId, Arc<Slot>)> {
+    pub fn all(&self) -> Vec<(PartitionId, Arc<PartitionSlot>)> {
         self.slots.read().iter().map(|(part, slot)| (*part, Arc::clone(slot))).collect()
     }
 
@@ -274,13 +282,13 @@ impl Partitions {
     }
 
     /// Returns the directory and settings of a partition that has not been opened since startup.
-    pub fn unopened(&self, slot: &Slot) -> Option<PartitionSource> {
+    pub fn unopened(&self, slot: &PartitionSlot) -> Option<PartitionSource> {
         slot.lifecycle.lock().unopened().cloned()
     }
 
     /// Whether the partition is known to have an open grant for this batch. The call never waits, so the result is
     /// false while the owner is in a turn.
-    pub fn has_open_grant(&self, part: PartitionId, header: &Header, txn: Option<&TransactionalId>) -> bool {
+    pub fn has_open_grant(&self, part: PartitionId, header: &BatchHeader, txn: Option<&TransactionalId>) -> bool {
         let Some(slot) = self.slot(part) else { return false };
         let lifecycle = slot.lifecycle.try_lock();
         lifecycle.is_some_and(|lifecycle| lifecycle.owner().is_some_and(|owner| owner.has_open_grant(header, txn)))
@@ -302,13 +310,13 @@ impl Partitions {
     }
 
     /// Returns the partition's row if it is damaged.
-    pub(crate) fn damaged_row(&self, slot: &Slot) -> Option<PartitionRow> {
+    pub(crate) fn damaged_row(&self, slot: &PartitionSlot) -> Option<PartitionRow> {
         slot.lifecycle.lock().damaged_row()
     }
 }
 
 /// Turns and flushes.
-impl Partitions {
+impl PartitionTable {
     /// Delivers a message to a partition. If the partition is deleted, the sender gets a reply that says so.
     pub fn send(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
         let Some(slot) = self.slot(part) else {
@@ -334,14 +342,14 @@ impl Partitions {
         }
     }
 
-    /// See [`Lifecycle::try_seal`]. The call never waits for a turn.
+    /// See [`PartitionLifecycle::try_seal`]. The call never waits for a turn.
     pub(crate) fn try_seal(&self, part: PartitionId, producer_id: i64, number: u64) -> Option<SealReport> {
         let slot = self.slot(part)?;
         let mailbox = slot.mailbox.lock();
         slot.lifecycle.try_lock().filter(|_| !mailbox.is_in_turn)?.try_seal(&mailbox.messages, producer_id, number)
     }
 
-    /// Like [`send`](Self::send), but leaves the turn to [`Pool::Files`].
+    /// Like [`send`](Self::send), but leaves the turn to [`ThreadPool::Files`].
     pub(crate) fn send_background(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
         let Some(slot) = self.slot(part) else { return self.send(part, message, router) };
         if slot.enqueue_background(message) {
@@ -349,7 +357,7 @@ impl Partitions {
         }
     }
 
-    fn schedule(&self, slot: &Arc<Slot>, message: PartitionMessage) {
+    fn schedule(&self, slot: &Arc<PartitionSlot>, message: PartitionMessage) {
         let is_drop = matches!(message, PartitionMessage::Drop);
         match slot.enqueue(message) {
             Scheduled::Yes => {}
@@ -359,28 +367,28 @@ impl Partitions {
     }
 
     /// Leaves the turn of a scheduled partition to a pool.
-    pub(crate) fn queue_turn(&self, slot: &Arc<Slot>) {
-        let pool = if slot.shared.is_unloaded() { Pool::Files } else { Pool::Turns };
+    pub(crate) fn queue_turn(&self, slot: &Arc<PartitionSlot>) {
+        let pool = if slot.shared.is_unloaded() { ThreadPool::Files } else { ThreadPool::Turns };
         self.queue(pool).push(Work::Turn(Arc::clone(slot)));
     }
 
-    fn queue_light(&self, slot: &Arc<Slot>, urgency: Urgency, router: &Router) {
+    fn queue_light(&self, slot: &Arc<PartitionSlot>, urgency: Urgency, router: &Router) {
         if !router.rounds.offer_partition(slot, urgency) {
             self.queue_turn(slot);
         }
     }
 
-    fn queue(&self, pool: Pool) -> &WorkQueue<Work> {
+    fn queue(&self, pool: ThreadPool) -> &WorkQueue<Work> {
         match pool {
-            Pool::Turns => &self.work,
-            Pool::Files => &self.file_work,
-            Pool::Cold => &self.cold_work,
-            Pool::Rolls => &self.roll_work,
+            ThreadPool::Turns => &self.work,
+            ThreadPool::Files => &self.file_work,
+            ThreadPool::Cold => &self.cold_work,
+            ThreadPool::Rolls => &self.roll_work,
         }
     }
 
     /// Runs the turn of a scheduled partition on the calling thread, unless it could be long.
-    pub(crate) fn turn_in_round(&self, slot: &Arc<Slot>, now: Now, router: &Router) {
+    pub(crate) fn turn_in_round(&self, slot: &Arc<PartitionSlot>, now: Now, router: &Router) {
         let messages = slot.take_light();
         if messages.is_empty() || !slot.lifecycle.try_lock().is_some_and(|lifecycle| lifecycle.is_light(&messages, now))
         {
@@ -401,7 +409,7 @@ impl Partitions {
     /// and a turn may run while the flush before it does.
     ///
     /// The pool grows to `threads` as work comes: each thread starts the next one before its own first job.
-    pub fn run_pool(&self, pool: Pool, router: &Router, threads: usize) {
+    pub fn run_pool(&self, pool: ThreadPool, router: &Router, threads: usize) {
         let Some(first) = self.queue(pool).take() else { return };
         std::thread::scope(|scope| {
             let next = std::thread::Builder::new().name("partitions".to_owned());
@@ -414,7 +422,7 @@ impl Partitions {
         });
     }
 
-    fn work_from(&self, pool: Pool, first: Work, router: &Router) {
+    fn work_from(&self, pool: ThreadPool, first: Work, router: &Router) {
         for work in std::iter::once(first).chain(std::iter::from_fn(|| self.queue(pool).take())) {
             if let Err(error) = self.run(pool, work, router) {
                 router.broken(&error);
@@ -425,12 +433,12 @@ impl Partitions {
 
     /// Does what a thread of the pool would do next, and returns whether there was anything.
     #[cfg(any(test, feature = "testing"))]
-    pub fn work_once(&self, pool: Pool, router: &Router) -> Result<bool, StoreError> {
+    pub fn work_once(&self, pool: ThreadPool, router: &Router) -> Result<bool, StoreError> {
         let Some(work) = self.queue(pool).try_take() else { return Ok(false) };
         self.run(pool, work, router).map(|()| true)
     }
 
-    fn run(&self, pool: Pool, work: Work, router: &Router) -> Result<(), StoreError> {
+    fn run(&self, pool: ThreadPool, work: Work, router: &Router) -> Result<(), StoreError> {
         let slot = match work {
             Work::Turn(slot) => slot,
             Work::Background(slot) if slot.claim_background() => slot,
@@ -438,9 +446,11 @@ impl Partitions {
             Work::Flush(slot, flush) => return self.sync(&slot, *flush, router),
         };
         let other = match pool {
-            Pool::Turns | Pool::Files if self.is_cold(&slot) => Some(Pool::Cold),
-            Pool::Turns if !self.commits().is_replicated() && slot.would_roll(self.clock.now()) => Some(Pool::Rolls),
-            Pool::Turns | Pool::Files | Pool::Cold | Pool::Rolls => None,
+            ThreadPool::Turns | ThreadPool::Files if self.is_cold(&slot) => Some(ThreadPool::Cold),
+            ThreadPool::Turns if !self.commits().is_replicated() && slot.would_roll(self.clock.now()) => {
+                Some(ThreadPool::Rolls)
+            }
+            ThreadPool::Turns | ThreadPool::Files | ThreadPool::Cold | ThreadPool::Rolls => None,
         };
         if other.is_some_and(|other| self.queue(other).push_if_open(Work::Turn(Arc::clone(&slot)))) {
             return Ok(());
@@ -448,13 +458,13 @@ impl Partitions {
         self.turn_and_sync(&slot, router)
     }
 
-    fn is_cold(&self, slot: &Slot) -> bool {
+    fn is_cold(&self, slot: &PartitionSlot) -> bool {
         let may_be_cold = self.commits().is_replicated() && slot.shared.is_unloaded() && slot.would_open();
         let source = may_be_cold.then(|| self.unopened(slot)).flatten();
         source.is_some_and(|source| uncached_for_opening(&*source.disk, &source.dir, source.row.point) > 0)
     }
 
-    fn turn_and_sync(&self, slot: &Arc<Slot>, router: &Router) -> Result<(), StoreError> {
+    fn turn_and_sync(&self, slot: &Arc<PartitionSlot>, router: &Router) -> Result<(), StoreError> {
         let flush = self.step(slot, slot.take_messages(), self.clock.now(), router)?;
         if slot.release() == Scheduled::Yes {
             self.work.push(Work::Turn(Arc::clone(slot)));
@@ -465,7 +475,7 @@ impl Partitions {
     /// Runs one turn. If it returns a flush, the caller must run it.
     fn step(
         &self,
-        slot: &Arc<Slot>,
+        slot: &Arc<PartitionSlot>,
         messages: Vec<PartitionMessage>,
         now: Now,
         router: &Router,
@@ -497,7 +507,7 @@ impl Partitions {
     }
 
     /// Flushes a partition's log once. An upload frees the thread, and comes back as [`Work::Flush`].
-    fn sync(&self, slot: &Arc<Slot>, flush: PendingFlush, router: &Router) -> Result<(), StoreError> {
+    fn sync(&self, slot: &Arc<PartitionSlot>, flush: PendingFlush, router: &Router) -> Result<(), StoreError> {
         let (flush, is_sent) = match flush.route() {
             FlushRoute::Sync => (flush, false),
             FlushRoute::Sent => (flush, true),
@@ -527,17 +537,17 @@ impl Partitions {
         Ok(())
     }
 
-    /// See [`Uploads::upload_next`]. Several threads may call it.
-    pub fn upload_next(&self, writer: &Arc<Writer>) {
+    /// See [`PendingUploads::upload_next`]. Several threads may call it.
+    pub fn upload_next(&self, writer: &Arc<LeaderWriter>) {
         self.resume(self.uploads.upload_next(writer, &self.clock, self.settings.events.metrics()));
     }
 
-    /// See [`Uploads::give_up_late`].
+    /// See [`PendingUploads::give_up_late`].
     pub fn give_up_late_uploads(&self) {
         self.resume(self.uploads.give_up_late(self.clock.mono_ms(), self.settings.events.metrics()));
     }
 
-    fn resume(&self, flushes: Vec<(Arc<Slot>, Box<PendingFlush>)>) {
+    fn resume(&self, flushes: Vec<(Arc<PartitionSlot>, Box<PendingFlush>)>) {
         for (slot, flush) in flushes {
             self.work.push(Work::Flush(slot, flush));
         }
@@ -555,7 +565,7 @@ impl Partitions {
         is_due
     }
 
-    /// Wakes the partitions that have work to retry; see [`Lifecycle::waits_for_space`].
+    /// Wakes the partitions that have work to retry; see [`PartitionLifecycle::waits_for_space`].
     pub(crate) fn retry_after_full_disk(&self, router: &Router) {
         for part in std::mem::take(&mut *self.waiting_for_space.lock()) {
             self.send(part, PartitionMessage::Load, router);
@@ -564,7 +574,7 @@ impl Partitions {
 }
 
 /// Shutdown.
-impl Partitions {
+impl PartitionTable {
     /// Asks every loaded partition to write a recovery point for a clean shutdown.
     pub fn close_logs(&self) {
         for (_, slot) in self.all() {
@@ -586,7 +596,7 @@ impl Partitions {
     }
 
     /// Lets a pool's threads exit once its queue is empty.
-    pub fn close(&self, pool: Pool) {
+    pub fn close(&self, pool: ThreadPool) {
         self.queue(pool).close();
     }
 }

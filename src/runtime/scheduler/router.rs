@@ -7,20 +7,20 @@ use oncelog_engine::{PartitionId, Refusal};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use oncelog_engine::access::Access;
+use oncelog_engine::access::AccessRules;
 use oncelog_engine::catalog::Catalog;
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
 
-use crate::events::compaction::Statuses;
+use crate::events::compaction::CompactionStatuses;
 use crate::messages::{CatalogUpdate, Command, CoordinatorMessage, Outgoing, PartitionMessage, Reply};
-use crate::scheduler::inbox::Inbox;
-use crate::scheduler::partitions::Partitions;
+use crate::scheduler::inbox::CoordinatorInbox;
+use crate::scheduler::partitions::PartitionTable;
 use crate::scheduler::pending_replies::PendingReplies;
-use crate::scheduler::rounds::Rounds;
+use crate::scheduler::rounds::RoundQueue;
 
 /// Registers the partitions of a catalog update before the catalog is published.
-pub type AddPartitions = Box<dyn Fn(&CatalogUpdate, &Partitions) + Send + Sync>;
+pub type AddPartitions = Box<dyn Fn(&CatalogUpdate, &PartitionTable) + Send + Sync>;
 
 /// Called when the state on disk has become unknown. Outside tests it restarts the process and does not return.
 pub type OnBroken = Box<dyn Fn(&StoreError) + Send + Sync>;
@@ -28,12 +28,12 @@ pub type OnBroken = Box<dyn Fn(&StoreError) + Send + Sync>;
 /// Holds every destination of an [`Outgoing`] message.
 pub struct Router {
     pub pending_replies: PendingReplies,
-    pub coordinator: Inbox,
-    pub partitions: Arc<Partitions>,
-    pub rounds: Arc<Rounds>,
-    pub compaction: Statuses,
+    pub coordinator: CoordinatorInbox,
+    pub partitions: Arc<PartitionTable>,
+    pub rounds: Arc<RoundQueue>,
+    pub compaction: CompactionStatuses,
     catalog: watch::Sender<Arc<Catalog>>,
-    access: watch::Sender<Arc<Access>>,
+    access: watch::Sender<Arc<AccessRules>>,
     /// Whether `access` has a quota. It spares every Produce and Fetch the lock while there is none.
     has_quotas: AtomicBool,
     metrics: Arc<Metrics>,
@@ -45,16 +45,16 @@ pub struct Router {
 
 /// The arguments of [`Router::new`].
 pub struct RouterParts {
-    pub coordinator: Inbox,
+    pub coordinator: CoordinatorInbox,
     pub catalog: watch::Sender<Arc<Catalog>>,
-    pub access: Arc<Access>,
+    pub access: Arc<AccessRules>,
     pub metrics: Arc<Metrics>,
     pub add_partitions: AddPartitions,
     pub on_broken: OnBroken,
 }
 
 impl Router {
-    pub fn new(partitions: Arc<Partitions>, parts: RouterParts) -> Self {
+    pub fn new(partitions: Arc<PartitionTable>, parts: RouterParts) -> Self {
         let RouterParts { coordinator, catalog, access, metrics, add_partitions, on_broken } = parts;
         let pending_replies = PendingReplies::default();
         Self {
@@ -62,7 +62,7 @@ impl Router {
             coordinator,
             partitions,
             rounds: Arc::default(),
-            compaction: Statuses::default(),
+            compaction: CompactionStatuses::default(),
             catalog,
             has_quotas: AtomicBool::new(!access.quotas.is_empty()),
             access: watch::Sender::new(access),
@@ -76,7 +76,7 @@ impl Router {
 
     /// Uses rounds that are older than the broker, so that the connections of a follower join them when it leads.
     #[must_use]
-    pub fn with_rounds(self, rounds: Arc<Rounds>) -> Self {
+    pub fn with_rounds(self, rounds: Arc<RoundQueue>) -> Self {
         Self { rounds, ..self }
     }
 
@@ -98,7 +98,7 @@ impl Router {
     }
 
     #[cold]
-    fn publish_access(&self, access: Arc<Access>) {
+    fn publish_access(&self, access: Arc<AccessRules>) {
         self.has_quotas.store(!access.quotas.is_empty(), Ordering::Release);
         self.access.send_replace(access);
     }
@@ -156,7 +156,7 @@ impl Router {
     }
 
     /// Returns the ACLs and credentials as they are on disk.
-    pub fn access(&self) -> Arc<Access> {
+    pub fn access(&self) -> Arc<AccessRules> {
         Arc::clone(&self.access.borrow())
     }
 
@@ -206,7 +206,7 @@ impl Router {
 }
 
 impl Router {
-    /// See [`Damages::store`](crate::owners::damage::Damages::store). A failed flush ends the process.
+    /// See [`DamageRegistry::store`](crate::owners::damage::DamageRegistry::store). A failed flush ends the process.
     pub(crate) fn store_damages(&self) {
         if let Err(error) = self.partitions.damages().store() {
             self.broken(&error);

@@ -4,16 +4,16 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use oncelog_cluster::Writer;
+use oncelog_cluster::LeaderWriter;
 use oncelog_engine::Now;
-use oncelog_engine::pauses::{PauseCause, Stall};
+use oncelog_engine::pauses::{BrokerStall, PauseCause};
 
 use crate::owners::coordinator::Coordinator;
 use crate::scheduler::router::Router;
 
 pub struct StallWatch {
     /// In cluster mode, the leader's side of the journal.
-    writer: Option<Arc<Writer>>,
+    writer: Option<Arc<LeaderWriter>>,
     /// The coordinator has several turns a second even when it is idle.
     last_turn_mono_ms: AtomicI64,
     paused_ms: AtomicI64,
@@ -21,7 +21,7 @@ pub struct StallWatch {
 }
 
 impl StallWatch {
-    pub fn new(writer: Option<Arc<Writer>>) -> Self {
+    pub fn new(writer: Option<Arc<LeaderWriter>>) -> Self {
         Self {
             writer,
             last_turn_mono_ms: AtomicI64::new(i64::MAX),
@@ -32,14 +32,14 @@ impl StallWatch {
 
     pub(super) fn before_turn(&self, owner: &mut Coordinator, now: Now, router: &Router) {
         let last_turn_mono_ms = self.last_turn_mono_ms.swap(now.mono_ms, Ordering::Relaxed);
-        let process = Stall { cause: PauseCause::Process, since_mono_ms: last_turn_mono_ms };
+        let process = BrokerStall { cause: PauseCause::Process, since_mono_ms: last_turn_mono_ms };
         let storage = match &self.writer {
-            Some(writer) => Stall { cause: PauseCause::Database, since_mono_ms: writer.confirmed_mono_ms() },
+            Some(writer) => BrokerStall { cause: PauseCause::Database, since_mono_ms: writer.confirmed_mono_ms() },
             None => {
                 let commits = router.partitions.commits();
                 let waits = [&commits.writing_journal, &commits.flushing_logs, &router.rounds.running_turns];
                 let since_mono_ms = waits.iter().fold(i64::MAX, |oldest, wait| oldest.min(wait.since_mono_ms()));
-                Stall { cause: PauseCause::Disk, since_mono_ms }
+                BrokerStall { cause: PauseCause::Disk, since_mono_ms }
             }
         };
         owner.note_stalls(now, [process, storage]);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 
 use oncelog_clock::Clock;
-use oncelog_cluster::{FileNumber, Lifetime, Pack, Writer};
+use oncelog_cluster::{FileNumber, LeaderWriter, PendingPack, RecordLifetime};
 use oncelog_engine::SortedMap;
 use oncelog_metrics::Metrics;
 
@@ -26,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(2);
 const IDLE: Duration = Duration::from_secs(1);
 
 /// It holds no more than one offer for each partition.
-pub struct Uploads<T> {
+pub struct PendingUploads<T> {
     state: Mutex<State<T>>,
     offered: Condvar,
     /// Held by the one thread that waits for the next object.
@@ -51,7 +51,7 @@ struct Offer<T> {
 /// An object takes offers of one kind.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Kind {
-    lifetime: Lifetime,
+    lifetime: RecordLifetime,
     is_small: bool,
 }
 
@@ -61,7 +61,7 @@ struct Running<T> {
     since_mono_ms: i64,
 }
 
-impl<T> Default for Uploads<T> {
+impl<T> Default for PendingUploads<T> {
     fn default() -> Self {
         let state =
             State { waiting: VecDeque::new(), running: SortedMap::new(), started: 0, rests_until_mono_ms: i64::MIN };
@@ -71,7 +71,7 @@ impl<T> Default for Uploads<T> {
 
 impl<T> State<T> {
     /// If the next object of this kind is due, returns the length of the queue up to its last offer.
-    fn due(&self, kind: Kind, writer: &Writer, has_paused: bool, mono_ms: i64) -> Option<usize> {
+    fn due(&self, kind: Kind, writer: &LeaderWriter, has_paused: bool, mono_ms: i64) -> Option<usize> {
         let mut bytes = 0;
         let mut pieces = 0;
         let mut waited_ms = 0;
@@ -88,7 +88,7 @@ impl<T> State<T> {
     }
 
     /// Returns the files of the next object if one is due, and its number.
-    fn take(&mut self, writer: &Writer, has_paused: bool, mono_ms: i64) -> Option<(u64, Vec<FileNumber>)> {
+    fn take(&mut self, writer: &LeaderWriter, has_paused: bool, mono_ms: i64) -> Option<(u64, Vec<FileNumber>)> {
         let mut kinds = Vec::new();
         for offer in &mut self.waiting {
             let kind = *offer.kind.get_or_insert_with(|| Kind {
@@ -122,7 +122,7 @@ impl<T> State<T> {
     }
 }
 
-impl<T> Uploads<T> {
+impl<T> PendingUploads<T> {
     /// Gives the token back at once if the bucket has failed lately.
     pub fn offer(&self, file: FileNumber, token: T, mono_ms: i64) -> Option<T> {
         let mut state = self.state.lock();
@@ -135,9 +135,9 @@ impl<T> Uploads<T> {
     }
 
     /// Uploads the next object, and returns the tokens that are done. It returns none after a second without an offer.
-    pub fn upload_next(&self, writer: &Arc<Writer>, clock: &Clock, metrics: &Metrics) -> Vec<T> {
+    pub fn upload_next(&self, writer: &Arc<LeaderWriter>, clock: &Clock, metrics: &Metrics) -> Vec<T> {
         let Some((number, files)) = self.await_object(writer, clock) else { return Vec::new() };
-        let uploaded = Pack::of(writer, &files).and_then(|pack| pack.map_or(Ok(0), Pack::upload));
+        let uploaded = PendingPack::of(writer, &files).and_then(|pack| pack.map_or(Ok(0), PendingPack::upload));
         let mut state = self.state.lock();
         let mut tokens = state.running.remove(&number).map(|upload| upload.tokens).unwrap_or_default();
         match uploaded {
@@ -147,7 +147,7 @@ impl<T> Uploads<T> {
         tokens
     }
 
-    fn await_object(&self, writer: &Writer, clock: &Clock) -> Option<(u64, Vec<FileNumber>)> {
+    fn await_object(&self, writer: &LeaderWriter, clock: &Clock) -> Option<(u64, Vec<FileNumber>)> {
         let _taking = self.taking.try_lock_for(IDLE)?;
         let mut state = self.state.lock();
         if state.waiting.is_empty() {

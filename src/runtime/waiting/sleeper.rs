@@ -14,16 +14,16 @@ pub enum SweepMessage {
     Stop,
 }
 
-pub struct Sleeper {
+pub struct SweepSleeper {
     clock: Clock,
     messages: Receiver<SweepMessage>,
 }
 
 /// The broker is shutting down.
 #[derive(Debug)]
-pub struct Stopped;
+pub struct ShuttingDown;
 
-impl Sleeper {
+impl SweepSleeper {
     pub fn new(clock: Clock, messages: Receiver<SweepMessage>) -> Self {
         Self { clock, messages }
     }
@@ -32,7 +32,7 @@ impl Sleeper {
         self.clock.clone()
     }
 
-    pub(crate) fn sleep_until(&self, mono_ms: i64) -> Result<(), Stopped> {
+    pub(crate) fn sleep_until(&self, mono_ms: i64) -> Result<(), ShuttingDown> {
         self.pause(Some(Duration::ZERO))?;
         while self.clock.now().mono_ms < mono_ms {
             self.pause(self.clock.sleep_until(mono_ms))?;
@@ -41,13 +41,13 @@ impl Sleeper {
     }
 
     /// Waits for a message, for at most `wait` if that is given.
-    pub(crate) fn pause(&self, wait: Option<Duration>) -> Result<(), Stopped> {
+    pub(crate) fn pause(&self, wait: Option<Duration>) -> Result<(), ShuttingDown> {
         let message = match wait {
             Some(wait) => self.messages.recv_timeout(wait),
             None => self.messages.recv().map_err(RecvTimeoutError::from),
         };
         match message {
-            Ok(SweepMessage::Stop) | Err(RecvTimeoutError::Disconnected) => Err(Stopped),
+            Ok(SweepMessage::Stop) | Err(RecvTimeoutError::Disconnected) => Err(ShuttingDown),
             Ok(SweepMessage::Wake | SweepMessage::Now) | Err(RecvTimeoutError::Timeout) => Ok(()),
         }
     }

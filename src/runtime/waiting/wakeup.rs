@@ -7,13 +7,13 @@ use parking_lot::Condvar;
 
 /// Wakes the one thread that sleeps on it.
 #[derive(Default)]
-pub struct Wakeup {
+pub struct ThreadWakeup {
     condvar: Condvar,
     #[cfg(any(test, feature = "testing"))]
     was_notified: AtomicBool,
 }
 
-impl Wakeup {
+impl ThreadWakeup {
     pub(crate) fn notify(&self) {
         #[cfg(any(test, feature = "testing"))]
         self.was_notified.store(true, Ordering::Relaxed);

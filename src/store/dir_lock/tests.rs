@@ -47,10 +47,13 @@ fn an_inherited_descriptor_does_not_keep_the_lock() {
 
 #[test]
 fn a_long_command_line_is_truncated() {
-    let process = Process::of(std::process::id());
+    let process = HolderProcess::of(std::process::id());
     assert!(process.command.chars().count() <= COMMAND_CHARS + 1 && !process.command.is_empty(), "{process}");
-    assert_eq!(Process { pid: 7, command: String::new() }.to_string(), "process 7");
-    assert_eq!(Process { pid: 7, command: "java kafka.Kafka".to_owned() }.to_string(), "process 7 (java kafka.Kafka)");
+    assert_eq!(HolderProcess { pid: 7, command: String::new() }.to_string(), "process 7");
+    assert_eq!(
+        HolderProcess { pid: 7, command: "java kafka.Kafka".to_owned() }.to_string(),
+        "process 7 (java kafka.Kafka)"
+    );
 }
 
 /// A file server has one lock for both calls. NFS refuses with `EAGAIN`, and SMB with `EACCES`.

@@ -3,8 +3,8 @@
 use bytes::{Buf, BufMut};
 
 use oncelog_engine::PartitionId;
-use oncelog_engine::batch::{AssignedBatch, Pieces};
-use oncelog_engine::fields::Reader;
+use oncelog_engine::batch::{AssignedBatch, BatchPieces};
+use oncelog_engine::fields::RowReader;
 
 use crate::log::LogPosition;
 
@@ -21,7 +21,7 @@ const LOG: u8 = 2;
 
 /// What one turn adds to the journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Entry<B> {
+pub enum JournalEntry<B> {
     /// Commits of `meta.db`, in the store's own encoding.
     Rows(B),
     /// A log is durable up to `end`.
@@ -48,13 +48,13 @@ pub(super) struct FrameHeader {
 }
 
 /// The bytes of an entry.
-pub trait Content {
+pub trait EntryContent {
     fn size(&self) -> usize;
 
     fn copy_to(&self, out: &mut Vec<u8>);
 }
 
-impl<B: AsRef<[u8]>> Content for B {
+impl<B: AsRef<[u8]>> EntryContent for B {
     fn size(&self) -> usize {
         self.as_ref().len()
     }
@@ -70,7 +70,7 @@ pub(super) enum Held {
     Batches { batches: Vec<AssignedBatch>, size: usize },
 }
 
-impl Content for Held {
+impl EntryContent for Held {
     fn size(&self) -> usize {
         match self {
             Self::Bytes(bytes) => bytes.len(),
@@ -92,7 +92,7 @@ impl Content for Held {
     }
 }
 
-impl<B: Content> Entry<B> {
+impl<B: EntryContent> JournalEntry<B> {
     pub(super) fn size(&self) -> usize {
         match self {
             Self::Rows(redo) => ENTRY_HEADER_BYTES + redo.size(),
@@ -123,25 +123,25 @@ impl<B: Content> Entry<B> {
 }
 
 /// Takes one entry from the front of a frame's content.
-pub(super) fn decode_entry<'a>(content: &mut &'a [u8]) -> Option<Entry<&'a [u8]>> {
-    let mut reader = Reader::new(content);
+pub(super) fn decode_entry<'a>(content: &mut &'a [u8]) -> Option<JournalEntry<&'a [u8]>> {
+    let mut reader = RowReader::new(content);
     let kind = reader.u8()?;
-    let mut body = Reader::new(reader.blob()?);
+    let mut body = RowReader::new(reader.blob()?);
     *content = reader.rest();
     match kind {
-        ROWS => Some(Entry::Rows(body.rest())),
+        ROWS => Some(JournalEntry::Rows(body.rest())),
         LOG => {
             let part = PartitionId(body.i64()?);
             let base = body.i64()?;
             let end = LogPosition { base, pos: body.u64()?, offset: body.i64()? };
-            (body.rest().len() as u64 <= end.pos).then_some(Entry::Log { part, end, batches: body.rest() })
+            (body.rest().len() as u64 <= end.pos).then_some(JournalEntry::Log { part, end, batches: body.rest() })
         }
         _ => None,
     }
 }
 
-pub(super) fn content_bytes<B: Content>(entries: &[Entry<B>]) -> usize {
-    entries.iter().map(Entry::size).sum()
+pub(super) fn content_bytes<B: EntryContent>(entries: &[JournalEntry<B>]) -> usize {
+    entries.iter().map(JournalEntry::size).sum()
 }
 
 /// Returns the size of a frame in its file, including header and padding.
@@ -150,7 +150,11 @@ pub(super) fn frame_bytes(content_bytes: usize) -> usize {
 }
 
 /// Encodes a frame at an address in `buffer` that suits direct I/O.
-pub(super) fn encode<'a, B: Content>(header: FrameHeader, entries: &[Entry<B>], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+pub(super) fn encode<'a, B: EntryContent>(
+    header: FrameHeader,
+    entries: &[JournalEntry<B>],
+    buffer: &'a mut Vec<u8>,
+) -> &'a [u8] {
     let content_bytes = content_bytes(entries);
     let start = align(buffer, frame_bytes(content_bytes));
     buffer.put_slice(MAGIC);

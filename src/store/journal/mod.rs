@@ -21,7 +21,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-pub use format::{BLOCK_BYTES, Entry};
+pub use format::{BLOCK_BYTES, JournalEntry};
 pub use needs::needed_lengths;
 pub use replay::{ReplayedLog, apply_all, is_kept_file};
 pub use reread::read_replayed_files;
@@ -34,7 +34,7 @@ use oncelog_engine::{PartitionId, SortedMap};
 
 use crate::disk::{Disk, File};
 use crate::log::{LogPosition, SyncJob};
-use crate::{Sizes, StoreError};
+use crate::{StoreError, StoreSizes};
 use erasure::Residue;
 use format::{END_BYTES, FrameHeader, HEADER_BYTES, Held};
 
@@ -58,11 +58,11 @@ pub fn is_journal_file(name: &str) -> bool {
 /// The methods hand out jobs and do no I/O, so the lock around the journal is never held during a write:
 ///
 /// 1. Queue: `add_rows`, `add_batches` and `add_end` return the entry number to wait for.
-/// 2. Write: `next_frame`, then [`Frame::write`], then `written`. The entries are now durable.
-/// 3. Settle, in the background: `next_settlement`, then the flushes of the [`Settlement`], then `settled`. Busy logs are
+/// 2. Write: `next_frame`, then [`JournalFrame::write`], then `written`. The entries are now durable.
+/// 3. Settle, in the background: `next_settlement`, then the flushes of the [`JournalSettlement`], then `settled`. Busy logs are
 ///    also flushed in between (`next_write_back`), so that no flush is long.
-/// 4. Grow, in the background: `next_extension`, then [`Zeros::write`], then `extended`.
-/// 5. Erase, on the same thread (`erasure.rs`): `begin_erasure`, and then `next_erasure`, [`Zeros::write`] and `erased`.
+/// 4. Grow, in the background: `next_extension`, then [`Zeroing::write`], then `extended`.
+/// 5. Erase, on the same thread (`erasure.rs`): `begin_erasure`, and then `next_erasure`, [`Zeroing::write`] and `erased`.
 #[derive(Default)]
 pub struct Journal {
     halves: Option<Halves>,
@@ -71,7 +71,7 @@ pub struct Journal {
     last_entry: u64,
     /// The logs that have bytes which are durable only in the journal.
     unsettled_logs: SortedMap<PartitionId, UnsettledLog>,
-    /// Those of them that have reached [`Sizes::write_back_bytes`], in that order.
+    /// Those of them that have reached [`StoreSizes::write_back_bytes`], in that order.
     write_backs: VecDeque<PartitionId>,
     unsettled_rows: bool,
 }
@@ -84,7 +84,7 @@ struct UnsettledLog {
 
 /// How close frames are to waiting for a settlement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Pressure {
+pub enum JournalPressure {
     Low,
     /// The other half is not settled, and the active one is more than half full.
     High,
@@ -93,7 +93,7 @@ pub enum Pressure {
 }
 
 enum Queued {
-    Entry(Entry<Held>),
+    Entry(JournalEntry<Held>),
     /// A placeholder for commits that are not copied into the journal.
     FlushRows,
     /// The partition was deleted, so its end is no longer carried from half to half.
@@ -101,18 +101,18 @@ enum Queued {
 }
 
 /// Entries that reach the disk together.
-pub struct Frame {
+pub struct JournalFrame {
     /// Whether the write-ahead log of `meta.db` must be flushed before the frame is written.
     pub flushes_rows: bool,
     /// The number of its last entry.
     pub last_entry: u64,
     slot: Option<Slot>,
-    entries: Vec<Entry<Held>>,
+    entries: Vec<JournalEntry<Held>>,
     forgotten: Vec<PartitionId>,
 }
 
 /// The flushes after which the frames written so far are no longer needed.
-pub struct Settlement {
+pub struct JournalSettlement {
     /// One job for each log that is still to be flushed.
     pub logs: Vec<SyncJob>,
     /// Whether the write-ahead log of `meta.db` is among the files.
@@ -129,7 +129,7 @@ impl Queued {
     }
 }
 
-impl Frame {
+impl JournalFrame {
     pub fn entry_count(&self) -> usize {
         self.entries.len()
     }
@@ -161,7 +161,7 @@ impl Journal {
     pub fn add_rows(&mut self, redo: Option<Vec<u8>>) -> u64 {
         let redo = redo.filter(|redo| self.accepts(redo.len()));
         self.unsettled_rows |= redo.is_some();
-        self.push(redo.map_or(Queued::FlushRows, |redo| Queued::Entry(Entry::Rows(Held::Bytes(redo)))))
+        self.push(redo.map_or(Queued::FlushRows, |redo| Queued::Entry(JournalEntry::Rows(Held::Bytes(redo)))))
     }
 
     /// Queues the batches that end where `job` does. Everything before them must be flushed or queued already.
@@ -178,12 +178,12 @@ impl Journal {
         }
         // The job that this replaces is for the same file, or for one that a roll or a reload has flushed.
         self.unsettled_logs.insert(part, UnsettledLog { job, new_bytes });
-        self.push(Queued::Entry(Entry::Log { part, end, batches }))
+        self.push(Queued::Entry(JournalEntry::Log { part, end, batches }))
     }
 
     /// Queues the fact that a log's own file is flushed up to `end`.
     pub fn add_end(&mut self, part: PartitionId, end: LogPosition) -> u64 {
-        self.push(Queued::Entry(Entry::Log { part, end, batches: Held::Bytes(Vec::new()) }))
+        self.push(Queued::Entry(JournalEntry::Log { part, end, batches: Held::Bytes(Vec::new()) }))
     }
 
     /// Forgets a partition whose deletion is durable. The caller drops the returned job, because closing a deleted file
@@ -216,7 +216,7 @@ impl Journal {
 
     /// Takes the next frame from the queue. The previous one must be [`written`](Self::written). Returns `None` if
     /// there is nothing to write, or if the journal is full until more is settled.
-    pub fn next_frame(&mut self) -> Option<Frame> {
+    pub fn next_frame(&mut self) -> Option<JournalFrame> {
         let serves_erasure = self.erasure_needs_frame();
         let first_bytes = match self.queue.front() {
             Some(first) => first.size(),
@@ -241,11 +241,11 @@ impl Journal {
             }
         }
         let slot = slot.filter(|slot| !entries.is_empty() || slot.frees_other_half || serves_erasure);
-        Some(Frame { flushes_rows, last_entry: self.last_taken(), slot, entries, forgotten })
+        Some(JournalFrame { flushes_rows, last_entry: self.last_taken(), slot, entries, forgotten })
     }
 
     /// Records that the frame is durable.
-    pub fn written(&mut self, frame: &Frame) {
+    pub fn written(&mut self, frame: &JournalFrame) {
         let Some(halves) = &mut self.halves else { return };
         if let Some(slot) = &frame.slot {
             halves.written(slot, &frame.entries);
@@ -263,11 +263,13 @@ impl Journal {
         halves.unsettled_bytes >= enough_bytes || !halves.is_other_settled()
     }
 
-    pub fn pressure(&self) -> Pressure {
+    pub fn pressure(&self) -> JournalPressure {
         match &self.halves {
-            Some(halves) if !halves.is_other_settled() && !halves.has_room() => Pressure::Full,
-            Some(halves) if !halves.is_other_settled() && halves.position > halves.active.bytes / 2 => Pressure::High,
-            Some(_) | None => Pressure::Low,
+            Some(halves) if !halves.is_other_settled() && !halves.has_room() => JournalPressure::Full,
+            Some(halves) if !halves.is_other_settled() && halves.position > halves.active.bytes / 2 => {
+                JournalPressure::High
+            }
+            Some(_) | None => JournalPressure::Low,
         }
     }
 
@@ -283,12 +285,12 @@ impl Journal {
     }
 
     /// Returns the files to flush. The previous settlement must be [`settled`](Self::settled).
-    pub fn next_settlement(&mut self) -> Option<Settlement> {
+    pub fn next_settlement(&mut self) -> Option<JournalSettlement> {
         let halves = self.halves.as_mut().filter(|halves| halves.settled < halves.last_frame)?;
         halves.unsettled_bytes = 0;
         self.write_backs.clear();
         let logs = std::mem::take(&mut self.unsettled_logs).into_values().map(|log| log.job);
-        Some(Settlement {
+        Some(JournalSettlement {
             logs: logs.filter(|_| !is_in(Bug::HalfReusedBeforeFiles)).collect(),
             flushes_rows: std::mem::take(&mut self.unsettled_rows) && !is_in(Bug::HalfReusedBeforeRows),
             last_frame: halves.last_frame,
@@ -296,7 +298,7 @@ impl Journal {
     }
 
     /// Records that all files of the settlement are flushed.
-    pub fn settled(&mut self, settlement: &Settlement) {
+    pub fn settled(&mut self, settlement: &JournalSettlement) {
         if let Some(halves) = &mut self.halves {
             halves.settled = settlement.last_frame;
         }
@@ -308,12 +310,12 @@ impl Journal {
     }
 
     /// Returns the next write that grows the idle half, if it should grow.
-    pub fn next_extension(&mut self) -> Option<Zeros> {
+    pub fn next_extension(&mut self) -> Option<Zeroing> {
         self.halves.as_mut()?.next_extension()
     }
 
     /// Completes an extension. `None` means that the disk was full, and the half stays at its size.
-    pub fn extended(&mut self, written: Option<&Zeros>) {
+    pub fn extended(&mut self, written: Option<&Zeroing>) {
         if let Some(halves) = &mut self.halves {
             halves.extended(written);
         }
@@ -334,7 +336,7 @@ struct Half {
 /// system's metadata, which makes it several times faster than an append.
 struct Halves {
     id: u64,
-    sizes: Sizes,
+    sizes: StoreSizes,
     active: Half,
     other: Half,
     /// Where the next frame begins in the active half.
@@ -370,18 +372,18 @@ struct Slot {
 }
 
 /// A write that extends or erases a half.
-pub struct Zeros {
+pub struct Zeroing {
     half: Half,
     range: Range<usize>,
 }
 
 impl Slot {
-    fn write(&self, entries: &[Entry<Held>], buffer: &mut Vec<u8>) -> Result<(), StoreError> {
+    fn write(&self, entries: &[JournalEntry<Held>], buffer: &mut Vec<u8>) -> Result<(), StoreError> {
         self.half.write(format::encode(self.header, entries, buffer), self.position)
     }
 }
 
-impl Zeros {
+impl Zeroing {
     /// Writes the zeros.
     pub fn write(&self) -> Result<(), StoreError> {
         let mut buffer = Vec::new();
@@ -395,7 +397,7 @@ impl Half {
     fn create(disk: &dyn Disk, name: &'static str) -> Result<Self, StoreError> {
         let file = disk.create(Path::new(name)).map_err(|error| StoreError::from_write(name, &error))?;
         let bytes = disk.sizes().new_half_bytes;
-        let zeros = Zeros { half: Self { name, file, bytes, residue: Residue::default() }, range: 0..bytes };
+        let zeros = Zeroing { half: Self { name, file, bytes, residue: Residue::default() }, range: 0..bytes };
         zeros.write()?;
         Ok(zeros.half)
     }
@@ -463,7 +465,7 @@ impl Halves {
 
     /// Finds the slot for a frame whose first entry has `bytes`, or returns `None` if the journal is full. If the frame
     /// begins a half, the log ends are added to `entries`.
-    fn next_slot(&mut self, bytes: usize, entries: &mut Vec<Entry<Held>>) -> Option<Slot> {
+    fn next_slot(&mut self, bytes: usize, entries: &mut Vec<JournalEntry<Held>>) -> Option<Slot> {
         if bytes > self.free_bytes() {
             if !self.is_other_settled() || self.is_zeroing {
                 return None;
@@ -480,11 +482,11 @@ impl Halves {
         Some(self.slot(self.free_bytes() - format::content_bytes(entries)))
     }
 
-    fn swap(&mut self, entries: &mut Vec<Entry<Held>>) {
+    fn swap(&mut self, entries: &mut Vec<JournalEntry<Held>>) {
         std::mem::swap(&mut self.active, &mut self.other);
         self.position = 0;
         self.first_frame = self.last_frame + 1;
-        entries.extend(self.ends.iter().map(|(&part, &end)| Entry::Log {
+        entries.extend(self.ends.iter().map(|(&part, &end)| JournalEntry::Log {
             part,
             end,
             batches: Held::Bytes(Vec::new()),
@@ -497,9 +499,11 @@ impl Halves {
         Slot { half: self.active.clone(), position: self.position, header, free_bytes, frees_other_half: false }
     }
 
-    fn written(&mut self, slot: &Slot, entries: &[Entry<Held>]) {
+    fn written(&mut self, slot: &Slot, entries: &[JournalEntry<Held>]) {
         let bytes = format::frame_bytes(format::content_bytes(entries));
-        self.active.residue.frame_written(self.position..self.position + bytes, entries.iter().any(Entry::has_content));
+        self.active
+            .residue
+            .frame_written(self.position..self.position + bytes, entries.iter().any(JournalEntry::has_content));
         self.position += bytes;
         self.unsettled_bytes += bytes as u64;
         self.last_frame = slot.header.number;
@@ -507,7 +511,7 @@ impl Halves {
         // The ends take at most a quarter of a half. Markers of further partitions wait for their decision's flush.
         let max_ends = self.active.bytes.min(self.other.bytes) / 4 / END_BYTES;
         for entry in entries {
-            if let Entry::Log { part, end, .. } = entry
+            if let JournalEntry::Log { part, end, .. } = entry
                 && (self.ends.len() < max_ends || self.ends.contains_key(part))
             {
                 self.ends.insert(*part, *end);
@@ -519,15 +523,15 @@ impl Halves {
         self.other.bytes < self.min_bytes.min(self.target_bytes)
     }
 
-    fn next_extension(&mut self) -> Option<Zeros> {
+    fn next_extension(&mut self) -> Option<Zeroing> {
         let bytes =
             self.target_bytes.saturating_sub(self.other.bytes).min(GROWTH_PER_WRITE * self.sizes.new_half_bytes);
         // Optional growth stops once the next entry may not fit, because it would block the swap.
         self.is_zeroing = bytes > 0 && (self.must_grow() || self.has_room());
-        self.is_zeroing.then(|| Zeros { half: self.other.clone(), range: self.other.bytes..self.other.bytes + bytes })
+        self.is_zeroing.then(|| Zeroing { half: self.other.clone(), range: self.other.bytes..self.other.bytes + bytes })
     }
 
-    fn extended(&mut self, written: Option<&Zeros>) {
+    fn extended(&mut self, written: Option<&Zeroing>) {
         self.is_zeroing = false;
         match written {
             Some(extension) => self.other.bytes = extension.range.end,

@@ -3,7 +3,7 @@
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::{Offset, PartitionId, SortedMap};
 
-use super::format::Entry;
+use super::format::JournalEntry;
 use super::replay::{names, parse_kept_name};
 use super::stored::StoredJournal;
 use crate::StoreError;
@@ -20,8 +20,8 @@ pub fn needed_lengths(
         rows.parts.iter().map(|(part, row)| (*part, row.point.map_or(0, |point| point.synced_offset))).collect();
     let mut needed: SortedMap<PartitionId, SortedMap<Offset, u64>> = SortedMap::new();
     let mut written: SortedMap<(PartitionId, Offset), u64> = SortedMap::new();
-    let mut visit = |entry: Entry<&[u8]>| {
-        let Entry::Log { part, end, batches } = entry else { return Ok(()) };
+    let mut visit = |entry: JournalEntry<&[u8]>| {
+        let JournalEntry::Log { part, end, batches } = entry else { return Ok(()) };
         let Some(synced) = synced.get(&part).filter(|_| end.offset > 0) else { return Ok(()) };
         let lengths = needed.entry(part).or_default();
         let start = end.pos.saturating_sub(batches.len() as u64);

@@ -7,16 +7,16 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::error::Damage;
+use crate::error::DataDamage;
 use oncelog_engine::coordinator::recover::LoadedRows;
-use oncelog_engine::sorted::Entry::{Occupied, Vacant};
+use oncelog_engine::sorted::MapEntry::{Occupied, Vacant};
 use oncelog_engine::{Offset, PartitionId, SortedMap};
 
-use super::format::{self, Entry, FrameHeader};
+use super::format::{self, FrameHeader, JournalEntry};
 use super::stored::StoredJournal;
 use crate::StoreError;
-use crate::disk::{Disk, Flush, TEMPORARY_SUFFIX};
-use crate::log::{Redo, displaced, stored_dir};
+use crate::disk::{Disk, FlushMethod, TEMPORARY_SUFFIX};
+use crate::log::{LogRedo, displaced, stored_dir};
 
 /// The result of replay for one log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub struct ReplayedLog {
     /// The log was on disk up to this offset.
     pub end: Offset,
     /// The reason why the entries could not be applied.
-    pub damage: Option<Damage>,
+    pub damage: Option<DataDamage>,
 }
 
 /// Applies the journal and the kept files to the logs, without creating a file. A damaged log is reported in the result
@@ -92,16 +92,16 @@ fn apply(
     ends: Ends,
 ) -> Result<SortedMap<PartitionId, ReplayedLog>, StoreError> {
     let logs = write(disk, stored, rows)?;
-    let flush = Flush::of(&**disk, logs.len());
+    let flush = FlushMethod::of(&**disk, logs.len());
     let replayed = finish(&**disk, logs, stored, ends, flush)?;
-    if flush == Flush::Each || disk.sync_all().is_ok() {
+    if flush == FlushMethod::Each || disk.sync_all().is_ok() {
         return Ok(replayed);
     }
     // The failure may be that of another program's file. Ours are written again, and each flush reports its own error.
-    finish(&**disk, write(disk, stored, rows)?, stored, ends, Flush::Each)
+    finish(&**disk, write(disk, stored, rows)?, stored, ends, FlushMethod::Each)
 }
 
-type WrittenLogs = SortedMap<PartitionId, (Redo, ReplayedLog)>;
+type WrittenLogs = SortedMap<PartitionId, (LogRedo, ReplayedLog)>;
 
 /// Idle logs close their files, so the journal can have more logs than may be open. It is then read in several passes.
 fn write(disk: &Arc<dyn Disk>, stored: &StoredJournal, rows: &LoadedRows) -> Result<WrittenLogs, StoreError> {
@@ -113,7 +113,7 @@ fn write(disk: &Arc<dyn Disk>, stored: &StoredJournal, rows: &LoadedRows) -> Res
         let most_logs = logs.len().saturating_add(disk.sizes().open_logs);
         let mut has_more = false;
         stored.each(&mut |entry| {
-            let Entry::Log { part, end, batches } = entry else { return Ok(()) };
+            let JournalEntry::Log { part, end, batches } = entry else { return Ok(()) };
             // A partition's id is never used again, so one without a row has been deleted.
             let Some((row, topic)) = parts.get(&part).and_then(|row| Some((**row, topics.get(&row.topic)?))) else {
                 return Ok(());
@@ -126,9 +126,9 @@ fn write(disk: &Arc<dyn Disk>, stored: &StoredJournal, rows: &LoadedRows) -> Res
                     return Ok(());
                 }
                 Vacant(log) => log.insert((
-                    Redo::new(Arc::clone(disk), stored_dir(&**disk, topic.as_str(), row.index)?, row),
+                    LogRedo::new(Arc::clone(disk), stored_dir(&**disk, topic.as_str(), row.index)?, row),
                     ReplayedLog {
-                        damage: displaced.get(&part).cloned().map(Damage::of_content),
+                        damage: displaced.get(&part).cloned().map(DataDamage::of_content),
                         ..ReplayedLog::default()
                     },
                 )),
@@ -151,9 +151,9 @@ fn finish(
     logs: WrittenLogs,
     stored: &StoredJournal,
     ends: Ends,
-    flush: Flush,
+    flush: FlushMethod,
 ) -> Result<SortedMap<PartitionId, ReplayedLog>, StoreError> {
-    let finish = |(part, (redo, mut replayed)): (PartitionId, (Redo, ReplayedLog))| {
+    let finish = |(part, (redo, mut replayed)): (PartitionId, (LogRedo, ReplayedLog))| {
         replayed.attempt(|| redo.finish(stored.tail, flush))?;
         if ends == Ends::Store {
             replayed.attempt(|| redo.store_end(flush))?;
@@ -186,7 +186,7 @@ fn keep(disk: &dyn Disk, stored: &StoredJournal, kept: PartitionId) -> Result<()
     let mut header = FrameHeader { id, number: 0, first: 1, settled: 0 };
     let mut position = 0;
     let mut buffer = Vec::new();
-    let mut write = |entries: Vec<Entry<Vec<u8>>>| {
+    let mut write = |entries: Vec<JournalEntry<Vec<u8>>>| {
         header.number += 1;
         let frame = format::encode(header, &entries, &mut buffer);
         file.write_at(&[IoSlice::new(frame)], position).map_err(failed)?;
@@ -195,10 +195,10 @@ fn keep(disk: &dyn Disk, stored: &StoredJournal, kept: PartitionId) -> Result<()
     };
     let mut entries = Vec::new();
     stored.each(&mut |entry| {
-        if let Entry::Log { part, end, batches } = entry
+        if let JournalEntry::Log { part, end, batches } = entry
             && part == kept
         {
-            entries.push(Entry::Log { part, end, batches: batches.to_vec() });
+            entries.push(JournalEntry::Log { part, end, batches: batches.to_vec() });
         }
         if entries.len() < KEPT_FRAME_ENTRIES { Ok(()) } else { write(std::mem::take(&mut entries)) }
     })?;

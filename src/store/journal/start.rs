@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::error::Damage;
+use crate::error::DataDamage;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::{PartitionId, SortedMap};
 
@@ -13,7 +13,7 @@ use super::{FILES, Halves, Journal, StoredJournal};
 use crate::StoreError;
 use crate::disk::Disk;
 use crate::log::{displaced, free_journal_names, in_way_of_journal, is_dir};
-use crate::space::Space;
+use crate::space::DiskSpace;
 use crate::this_boot::ThisBoot;
 
 /// The journal uses at most the disk's size divided by this.
@@ -58,7 +58,7 @@ impl OpenedJournal {
 /// Returns `Damaged` if the old journal is damaged, and `Full` if replay lacks disk space even with the reserve.
 pub fn start(
     disk: &Arc<dyn Disk>,
-    space: &Space,
+    space: &DiskSpace,
     store: &mut dyn JournaledRows,
     id: u64,
     bytes: u64,
@@ -81,7 +81,7 @@ fn attempt(
     let rows = store.catch_up(&stored)?;
     let mut logs = replay(disk, &stored, &rows)?;
     for (part, why) in displaced(&**disk, &rows.topics)? {
-        logs.entry(part).or_default().damage = Some(Damage::of_content(why));
+        logs.entry(part).or_default().damage = Some(DataDamage::of_content(why));
     }
     if bytes > 0
         && let Some(name) = in_way_of_journal(&**disk, &rows.topics)?

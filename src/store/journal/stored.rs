@@ -8,11 +8,11 @@ use oncelog_engine::SortedMap;
 use oncelog_engine::known_bugs::{Bug, is_in};
 
 use super::FILES;
-use super::format::{self, BLOCK_BYTES, Entry, FrameHeader, HEADER_BYTES};
+use super::format::{self, BLOCK_BYTES, FrameHeader, HEADER_BYTES, JournalEntry};
 use crate::StoreError;
 use crate::cache::{Eviction, drop_cache};
 use crate::disk::{Disk, File, size_if_there};
-use crate::log::Tail;
+use crate::log::CrashTail;
 use crate::this_boot::BootNotes;
 
 const CHUNK_BYTES: usize = 256 * BLOCK_BYTES;
@@ -23,7 +23,7 @@ pub struct StoredJournal {
     frames: Vec<StoredFrame>,
     settled: u64,
     /// What the end of the run that wrote these frames can have done to the other files.
-    pub(super) tail: Tail,
+    pub(super) tail: CrashTail,
 }
 
 struct StoredFrame {
@@ -39,7 +39,7 @@ struct JournalFile {
     bytes: u64,
 }
 
-type Visitor<'a> = dyn FnMut(Entry<&[u8]>) -> Result<(), StoreError> + 'a;
+type Visitor<'a> = dyn FnMut(JournalEntry<&[u8]>) -> Result<(), StoreError> + 'a;
 
 impl StoredJournal {
     /// Reads the journal with this id from the device, without changing it.
@@ -80,7 +80,7 @@ impl StoredJournal {
                 "{name} at byte {position}: frame {missing}, which was flushed before this one, is damaged"
             )));
         }
-        let tail = if BootNotes::read(disk)?.is_some() { Tail::AsWritten } else { Tail::MayBeTorn };
+        let tail = if BootNotes::read(disk)?.is_some() { CrashTail::AsWritten } else { CrashTail::MayBeTorn };
         Ok(Self { frames, settled: newest.settled, tail })
     }
 
@@ -91,7 +91,7 @@ impl StoredJournal {
         if frames.iter().map(|frame| format::frame_bytes(frame.content_bytes) as u64).sum::<u64>() != input.bytes {
             return Err(StoreError::damaged(format!("{name}: a checksum does not match")));
         }
-        Ok(Self { frames, settled: 0, tail: Tail::MayBeTorn })
+        Ok(Self { frames, settled: 0, tail: CrashTail::MayBeTorn })
     }
 
     pub(super) fn id(&self) -> u64 {
@@ -102,23 +102,23 @@ impl StoredJournal {
     pub fn each(&self, visit: &mut Visitor<'_>) -> Result<(), StoreError> {
         self.each_entry(&mut |entry, frame| match entry {
             entry if frame > self.settled => visit(entry),
-            Entry::Log { part, end, .. } => visit(Entry::Log { part, end, batches: &[] }),
-            Entry::Rows(_) => Ok(()),
+            JournalEntry::Log { part, end, .. } => visit(JournalEntry::Log { part, end, batches: &[] }),
+            JournalEntry::Rows(_) => Ok(()),
         })
     }
 
     /// Visits the commits of `meta.db`. Settled ones count too, because a damaged write-ahead log loses them.
     pub(crate) fn each_redo(&self, mut visit: impl FnMut(&[u8]) -> Result<(), StoreError>) -> Result<(), StoreError> {
         self.each_entry(&mut |entry, _| match entry {
-            Entry::Rows(redo) => visit(redo),
-            Entry::Log { .. } => Ok(()),
+            JournalEntry::Rows(redo) => visit(redo),
+            JournalEntry::Log { .. } => Ok(()),
         })
     }
 
     /// Visits every entry with the number of its frame.
     fn each_entry(
         &self,
-        visit: &mut impl FnMut(Entry<&[u8]>, u64) -> Result<(), StoreError>,
+        visit: &mut impl FnMut(JournalEntry<&[u8]>, u64) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let mut buffer = Vec::new();
         for frame in &self.frames {

@@ -3,8 +3,8 @@
 use super::*;
 use crate::mem_disk::{MemDisk, PowerCut, SECTOR_BYTES};
 
-const FIRST_BYTES: usize = Sizes::REAL.new_half_bytes;
-const SMALL_BYTES: usize = Sizes::REAL.entry_bytes;
+const FIRST_BYTES: usize = StoreSizes::REAL.new_half_bytes;
+const SMALL_BYTES: usize = StoreSizes::REAL.entry_bytes;
 const ID: u64 = 7;
 const END: LogPosition = LogPosition { base: 1, pos: 2, offset: 3 };
 
@@ -57,8 +57,8 @@ impl Fixture {
 
     fn recovered_ends(&self) -> SortedMap<PartitionId, LogPosition> {
         let mut ends = SortedMap::new();
-        let mut note = |entry: Entry<&[u8]>| {
-            if let Entry::Log { part, end, .. } = entry {
+        let mut note = |entry: JournalEntry<&[u8]>| {
+            if let JournalEntry::Log { part, end, .. } = entry {
                 ends.insert(part, end);
             }
             Ok(())
@@ -71,8 +71,8 @@ impl Fixture {
 /// Returns the commits that are not settled.
 fn commits(disk: &MemDisk) -> Vec<Vec<u8>> {
     let mut found = Vec::new();
-    let mut note = |entry: Entry<&[u8]>| {
-        if let Entry::Rows(redo) = entry {
+    let mut note = |entry: JournalEntry<&[u8]>| {
+        if let JournalEntry::Rows(redo) = entry {
             found.push(redo.to_vec());
         }
         Ok(())
@@ -136,9 +136,9 @@ fn a_missing_or_shortened_file_is_refused() {
 #[test]
 fn a_record_shaped_like_a_frame_counts_only_with_the_secret_id() {
     for (id, believed) in [(ID + 1, 0), (ID, 1)] {
-        let mut record = vec![1; BLOCK_BYTES - HEADER_BYTES - Entry::Rows(b"").size()];
+        let mut record = vec![1; BLOCK_BYTES - HEADER_BYTES - JournalEntry::Rows(b"").size()];
         let header = FrameHeader { id, number: 1, first: 1, settled: 0 };
-        record.extend(format::encode(header, &[Entry::Rows(b"forged")], &mut Vec::new()));
+        record.extend(format::encode(header, &[JournalEntry::Rows(b"forged")], &mut Vec::new()));
         let mut fixture = Fixture::new(1);
         fixture.commit(&record);
         assert_eq!(commits(&fixture.damaged(FILES[0], |file| file[..SECTOR_BYTES].fill(0))).len(), believed);
@@ -293,7 +293,7 @@ fn an_erasure_overwrites_every_earlier_frame_and_keeps_what_replay_needs() {
 
 #[test]
 fn pressure_rises_only_while_the_other_half_is_not_settled() {
-    use super::Pressure::{Full, High, Low};
+    use super::JournalPressure::{Full, High, Low};
     let mut fixture = Fixture::new(1);
     fixture.journal.halves.as_mut().unwrap().sizes.entry_bytes = 4_000;
     let mut seen = Vec::new();

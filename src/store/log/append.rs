@@ -8,21 +8,21 @@ use std::sync::atomic::Ordering;
 
 use smallvec::SmallVec;
 
-use oncelog_engine::batch::{Header, Pieces};
+use oncelog_engine::batch::{BatchHeader, BatchPieces};
 use oncelog_engine::known_bugs::{Bug, is_in};
-use oncelog_engine::log::scan::{Expected, check_header};
+use oncelog_engine::log::scan::{ExpectedBatch, check_header};
 use oncelog_engine::log::{OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::partition::AbortedTxn;
 use oncelog_engine::{Offset, batch};
 
 use crate::StoreError;
-use crate::disk::{Appends, FlushRoute};
+use crate::disk::{FlushRoute, FlushedAppends};
 use crate::log::segment::{Handle, LogDir, Segment, path_text};
 use crate::log::window::as_u64;
 use crate::log::{FileState, Log, LogPosition, ReadMode};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Appended {
+pub struct AppendResult {
     /// The offset after the last batch.
     pub next_offset: Offset,
     pub bytes: u64,
@@ -66,7 +66,7 @@ impl Log {
     /// # Errors
     /// A failed append is rolled back, and the error is `Broken` if that fails too. It is `Damaged` if the batches do
     /// not continue the log.
-    pub fn append<B: Pieces>(&mut self, batches: &[B], now_ms: i64) -> Result<Appended, StoreError> {
+    pub fn append<B: BatchPieces>(&mut self, batches: &[B], now_ms: i64) -> Result<AppendResult, StoreError> {
         let stats = self.stats(now_ms)?;
         let earlier = Vec::new();
         let last = SegmentWrite::at(stats, None, 0);
@@ -86,16 +86,16 @@ impl Log {
     }
 
     /// Whether `bytes` that end with this batch can be appended without opening, reading, creating or flushing a file.
-    pub fn can_append_inline(&self, last: Option<&Header>, bytes: u64, now_ms: i64) -> bool {
+    pub fn can_append_inline(&self, last: Option<&BatchHeader>, bytes: u64, now_ms: i64) -> bool {
         self.stats.is_some() && self.active.is_open() && !self.would_roll(last, bytes, now_ms)
     }
 
     /// Whether `bytes` that end with this batch are known to start a new segment.
-    pub fn would_roll(&self, last: Option<&Header>, bytes: u64, now_ms: i64) -> bool {
+    pub fn would_roll(&self, last: Option<&BatchHeader>, bytes: u64, now_ms: i64) -> bool {
         self.stats.is_some_and(|stats| match last {
             _ if self.is_overdue(&stats) => true,
             Some(last) => {
-                stats.must_roll(&Header { base_offset: self.next_offset, ..*last }, bytes, &self.settings, now_ms)
+                stats.must_roll(&BatchHeader { base_offset: self.next_offset, ..*last }, bytes, &self.settings, now_ms)
             }
             None => stats.bytes.saturating_add(bytes) > u64::from(self.settings.segment_bytes),
         })
@@ -112,7 +112,7 @@ impl Log {
 
     /// Adds an aborted transaction to the index of the segment that holds its marker (T-505). Readers see it at once.
     /// Call this in marker order, and before a last stable offset beyond the marker is published.
-    pub fn record_aborted(&mut self, aborted: Aborted) {
+    pub fn record_aborted(&mut self, aborted: AbortedTxn) {
         let segments = self.shared.segments();
         let holder = segments.iter().rev().find(|segment| segment.base <= aborted.last_offset);
         if let Some(segment) = holder.or(segments.first()) {
@@ -164,14 +164,14 @@ impl Log {
         LogPosition { base: self.active.base, pos: self.active.bytes(), offset: self.next_offset }
     }
 
-    fn plan<B: Pieces>(&self, plan: &mut AppendPlan, batches: &[B], now_ms: i64) -> Result<(), StoreError> {
+    fn plan<B: BatchPieces>(&self, plan: &mut AppendPlan, batches: &[B], now_ms: i64) -> Result<(), StoreError> {
         let mut epoch = self.leader_epoch();
-        let mut expected = Expected { next_offset: self.next_offset, leader_epoch: epoch.unwrap_or(0) };
+        let mut expected = ExpectedBatch { next_offset: self.next_offset, leader_epoch: epoch.unwrap_or(0) };
         let AppendPlan { earlier, last: run, epochs, next_offset } = plan;
         for (at, batch) in batches.iter().enumerate() {
             let [head, rest] = batch.pieces();
             let length = head.len().saturating_add(rest.len());
-            let header = Header::read(head).ok_or_else(|| self.invalid_append("not a batch"))?;
+            let header = BatchHeader::read(head).ok_or_else(|| self.invalid_append("not a batch"))?;
             let size = check_header(&header, as_u64(length), expected)
                 .map_err(|flaw| self.invalid_append(&format!("batch for {}: {flaw:?}", expected.next_offset)))?;
             if size != length {
@@ -183,7 +183,7 @@ impl Log {
                 earlier.push(std::mem::replace(run, next));
             }
             run.add(&header, size, &self.settings);
-            expected = Expected::after(&header);
+            expected = ExpectedBatch::after(&header);
             if epoch.replace(header.leader_epoch) != epoch {
                 epochs.push((header.leader_epoch, header.base_offset));
             }
@@ -192,7 +192,7 @@ impl Log {
         Ok(())
     }
 
-    fn write_run<B: Pieces>(
+    fn write_run<B: BatchPieces>(
         &self,
         run: &SegmentWrite,
         batches: &[B],
@@ -207,7 +207,7 @@ impl Log {
         let segment = created.last().unwrap_or(&self.active);
         let pieces = batches.get(run.batches.clone()).unwrap_or_default();
         let mut slices = SmallVec::<[IoSlice<'_>; 12]>::new();
-        for [head, rest] in pieces.iter().map(Pieces::pieces) {
+        for [head, rest] in pieces.iter().map(BatchPieces::pieces) {
             slices.push(IoSlice::new(head));
             slices.push(IoSlice::new(rest));
         }
@@ -234,7 +234,7 @@ impl Log {
     }
 
     /// Updates the state in memory after all writes have succeeded.
-    fn commit(&mut self, plan: &AppendPlan, created: Vec<Arc<Segment>>) -> Appended {
+    fn commit(&mut self, plan: &AppendPlan, created: Vec<Arc<Segment>>) -> AppendResult {
         // Readers compare a batch with the epochs, so those come first.
         for &(epoch, offset) in &plan.epochs {
             if self.shared.epochs.write().record(epoch, offset) {
@@ -260,7 +260,7 @@ impl Log {
         }
         self.next_offset = plan.next_offset;
         self.unverified_bytes = self.unverified_bytes.saturating_add(written);
-        Appended { next_offset: self.next_offset, bytes: written, rolled }
+        AppendResult { next_offset: self.next_offset, bytes: written, rolled }
     }
 
     fn grow(&mut self, run: &SegmentWrite) {
@@ -328,7 +328,7 @@ impl SyncJob {
     }
 
     /// Says whether the job must be [run](Self::run), without waiting.
-    pub fn route(&self, appends: Appends) -> FlushRoute {
+    pub fn route(&self, appends: FlushedAppends) -> FlushRoute {
         let Ok(Handle::File(file)) = self.segment.handle(ReadMode::NoWait) else { return FlushRoute::Sync };
         file.flush_route(self.end.pos, appends)
     }
@@ -362,7 +362,7 @@ impl SegmentWrite {
         Self { starts, batches: first..first, position: stats.bytes, stats, offsets, times }
     }
 
-    fn add(&mut self, header: &Header, size: usize, settings: &SegmentSettings) {
+    fn add(&mut self, header: &BatchHeader, size: usize, settings: &SegmentSettings) {
         let (stats, offset, time) = self.stats.with(header, as_u64(size), settings.index_interval_bytes);
         self.stats = stats;
         if let Some(entry) = offset {

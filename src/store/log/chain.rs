@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
-use oncelog_engine::log::scan::{Flaw, check_shape, check_sum};
+use oncelog_engine::batch::BatchHeader;
+use oncelog_engine::log::scan::{BatchFlaw, check_shape, check_sum};
 
 use crate::StoreError;
 use crate::disk::File;
@@ -39,7 +39,7 @@ pub(super) struct Chain {
 /// What follows a [`Chain`]'s position.
 pub(super) enum Next {
     /// A header that fits, and the size of its batch. The checksum is not verified yet.
-    Batch(Header, usize),
+    Batch(BatchHeader, usize),
     End,
     WouldBlock,
 }
@@ -104,7 +104,7 @@ impl Chain {
     }
 
     /// Like [`next`](Self::next) with the checksum, through a window that blocks. Returns `None` at the end.
-    pub(super) fn next_verified(&mut self, window: &mut Window) -> Result<Option<(Header, usize)>, StoreError> {
+    pub(super) fn next_verified(&mut self, window: &mut Window) -> Result<Option<(BatchHeader, usize)>, StoreError> {
         match self.next(window)? {
             Next::End => Ok(None),
             Next::Batch(header, size) if self.verify(window, &header, size)? == Lookup::Found(()) => {
@@ -115,12 +115,12 @@ impl Chain {
     }
 
     /// Checks the header of the batch at this position, and returns the size of the batch.
-    pub(super) fn check(&mut self, header: &Header) -> Result<usize, StoreError> {
+    pub(super) fn check(&mut self, header: &BatchHeader) -> Result<usize, StoreError> {
         let left = self.segment.bytes().saturating_sub(self.pos);
         let size = check_shape(header, left).map_err(|flaw| self.flawed(flaw))?;
         let base_offset = self.gaps.base_offset(&self.segment, self.pos, self.reached, header, size)?;
         if header.base_offset != base_offset || self.end.is_some_and(|end| header.next_offset() > end) {
-            return Err(self.flawed(Flaw::WrongOffset));
+            return Err(self.flawed(BatchFlaw::WrongOffset));
         }
         if header.leader_epoch != self.epoch || !self.epoch_offsets.contains(&base_offset) {
             let unrecorded = (header.leader_epoch, base_offset..header.next_offset());
@@ -140,22 +140,27 @@ impl Chain {
     }
 
     /// Verifies the checksum of the batch at this position, which the caller has read.
-    pub(super) fn verify_bytes(&self, header: &Header, batch: &[u8]) -> Result<(), StoreError> {
+    pub(super) fn verify_bytes(&self, header: &BatchHeader, batch: &[u8]) -> Result<(), StoreError> {
         check_sum(header, batch).map_err(|flaw| self.flawed(flaw))
     }
 
     /// Verifies the checksum of the batch at this position, with no more memory than the window has.
-    pub(super) fn verify(&self, window: &mut Window, header: &Header, size: usize) -> Result<Lookup<()>, StoreError> {
+    pub(super) fn verify(
+        &self,
+        window: &mut Window,
+        header: &BatchHeader,
+        size: usize,
+    ) -> Result<Lookup<()>, StoreError> {
         window.verify(self.pos, header, size)
     }
 
     /// Moves past the batch at this position.
-    pub(super) fn pass(&mut self, header: &Header, size: usize) {
+    pub(super) fn pass(&mut self, header: &BatchHeader, size: usize) {
         self.pos = self.pos.saturating_add(as_u64(size));
         self.reached = header.next_offset();
     }
 
-    fn flawed(&self, flaw: Flaw) -> StoreError {
+    fn flawed(&self, flaw: BatchFlaw) -> StoreError {
         self.segment.damaged(self.pos, &format!("{flaw:?} in the batch at offset {}", self.reached))
     }
 }

@@ -11,14 +11,14 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 
 use crate::StoreError;
 use crate::log::reader::empty_read;
-use crate::log::{LogRead, LogReader, ReadMode, ReadOutcome, Selection};
+use crate::log::{BatchSelection, LogRead, LogReader, ReadMode, ReadOutcome};
 
 /// A scan makes at most this many reads, however little its consumer asks for.
 const MAX_READS: usize = 1_024;
 
 /// Where a read may leave its batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Delivery {
+pub enum BatchDelivery {
     InMemory,
     /// A long run stays in its file.
     FromFile,
@@ -30,10 +30,10 @@ pub struct SkippedBytes(AtomicUsize);
 
 impl LogReader {
     /// Calls [`read`](Self::read) or [`select`](Self::select).
-    pub fn select_for(&self, delivery: Delivery, request: &LogRead) -> Result<Selection, StoreError> {
+    pub fn select_for(&self, delivery: BatchDelivery, request: &LogRead) -> Result<BatchSelection, StoreError> {
         match delivery {
-            Delivery::InMemory => self.read(request).map(Selection::Read),
-            Delivery::FromFile => self.select(request),
+            BatchDelivery::InMemory => self.read(request).map(BatchSelection::Read),
+            BatchDelivery::FromFile => self.select(request),
         }
     }
 
@@ -55,10 +55,10 @@ impl LogReader {
     /// placeholder, which carries the consumer's position over them.
     pub fn select_committed(
         &self,
-        mut delivery: Delivery,
+        mut delivery: BatchDelivery,
         request: &LogRead,
         SkippedBytes(skipped): &SkippedBytes,
-    ) -> Result<Selection, StoreError> {
+    ) -> Result<BatchSelection, StoreError> {
         let budget = self.shared.location.disk.sizes().hidden_scan_bytes;
         let mut from = self.skip_hidden(request.from);
         let remember = |end: Offset| self.shared.hints.lock().hidden.add(request.from..end);
@@ -68,17 +68,18 @@ impl LogReader {
             }
             let part = LogRead { from, ..*request };
             let blocked = || (ReadOutcome::WouldBlock.into(), AbortedSet::default());
-            let (batches, next_offset, aborted) = match self
-                .steady(request.mode, blocked, || self.select_with_aborted(delivery, &part))?
-            {
-                (Selection::Read(ReadOutcome::Bytes { bytes, .. }), _) if bytes.is_empty() => break,
-                (Selection::Read(ReadOutcome::Bytes { bytes, next_offset }), aborted) => (bytes, next_offset, aborted),
-                (Selection::Extent(extent), aborted) if extent.has_empty_batch || !aborted.is_empty() => {
-                    delivery = Delivery::InMemory;
-                    continue;
-                }
-                (selection, _) => return Ok(selection),
-            };
+            let (batches, next_offset, aborted) =
+                match self.steady(request.mode, blocked, || self.select_with_aborted(delivery, &part))? {
+                    (BatchSelection::Read(ReadOutcome::Bytes { bytes, .. }), _) if bytes.is_empty() => break,
+                    (BatchSelection::Read(ReadOutcome::Bytes { bytes, next_offset }), aborted) => {
+                        (bytes, next_offset, aborted)
+                    }
+                    (BatchSelection::Extent(extent), aborted) if extent.has_empty_batch || !aborted.is_empty() => {
+                        delivery = BatchDelivery::InMemory;
+                        continue;
+                    }
+                    (selection, _) => return Ok(selection),
+                };
             let read_bytes = batches.len();
             let bytes = aborted.filter(batches, request.limit);
             skipped.fetch_add(read_bytes.saturating_sub(bytes.len()), Ordering::Relaxed);
@@ -117,14 +118,14 @@ impl LogReader {
     /// Compaction removes aborted batches and their index entries together, so no swap may come between the two reads.
     fn select_with_aborted(
         &self,
-        delivery: Delivery,
+        delivery: BatchDelivery,
         request: &LogRead,
-    ) -> Result<(Selection, AbortedSet), StoreError> {
+    ) -> Result<(BatchSelection, AbortedSet), StoreError> {
         let selection = self.select_for(delivery, request)?;
         let next_offset = match &selection {
-            Selection::Extent(extent) => extent.next_offset,
-            Selection::Read(ReadOutcome::Bytes { bytes, next_offset }) if !bytes.is_empty() => *next_offset,
-            Selection::Read(_) => return Ok((selection, AbortedSet::default())),
+            BatchSelection::Extent(extent) => extent.next_offset,
+            BatchSelection::Read(ReadOutcome::Bytes { bytes, next_offset }) if !bytes.is_empty() => *next_offset,
+            BatchSelection::Read(_) => return Ok((selection, AbortedSet::default())),
         };
         let Some(mut aborted) = self.aborted_entries(request.from, next_offset, request.mode)? else {
             return Ok((ReadOutcome::WouldBlock.into(), AbortedSet::default()));

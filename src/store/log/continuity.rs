@@ -103,7 +103,7 @@ fn last_indexed_position(segment: &Segment, window: &mut Window) -> Result<Optio
     };
     if let Some(entry) = latest {
         let holder = segment.batch_with(at(entry.relative_offset), segment.bytes())?;
-        let fits = |holder: &oncelog_engine::batch::Header| {
+        let fits = |holder: &oncelog_engine::batch::BatchHeader| {
             holder.last_offset() == at(entry.relative_offset) && holder.max_timestamp == entry.timestamp
         };
         if !holder.as_ref().is_some_and(fits) {

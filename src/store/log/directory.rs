@@ -34,7 +34,7 @@ pub enum DirOwner {
 
 /// What startup did with directories that belong to no partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Leftovers {
+pub struct LeftoverDirs {
     pub removed: Vec<String>,
     /// Directories that could not be removed, or that may belong to a topic that `meta.db` has lost.
     pub kept: Vec<String>,
@@ -112,10 +112,10 @@ pub fn remove_leftovers(
     disk: &dyn Disk,
     starts: &Incarnations,
     known: &SortedMap<String, TopicId>,
-) -> Result<Leftovers, StoreError> {
+) -> Result<LeftoverDirs, StoreError> {
     let root = Path::new("");
     let names = disk.list(root).map_err(|error| StoreError::from_read("data directory", &error))?;
-    let mut leftovers = Leftovers::default();
+    let mut leftovers = LeftoverDirs::default();
     for name in names.iter().filter(|name| is_deleted_dir(name)) {
         // A failure is harmless, because no partition needs this name and the next startup tries again.
         match remove_condemned(disk, Path::new(name)) {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::reader::ColdBytes;
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 
 use crate::StoreError;
 use crate::disk::File;
@@ -36,7 +36,7 @@ const WIDE_BYTES: usize = 128 << 10;
 const COLD_BYTES: u64 = 256 << 20;
 
 /// Whole batches of one segment that were verified. It keeps the file open, so it outlasts the file's removal.
-pub struct Extent {
+pub struct SegmentExtent {
     reader: LogReader,
     segment: Arc<Segment>,
     file: Arc<dyn File>,
@@ -56,14 +56,14 @@ pub struct Extent {
 }
 
 /// Batches in memory or in their file.
-pub enum Selection {
+pub enum BatchSelection {
     /// The result of an ordinary [`LogReader::read`].
     Read(ReadOutcome),
     /// A run that is long enough to send from the file.
-    Extent(Extent),
+    Extent(SegmentExtent),
 }
 
-impl From<ReadOutcome> for Selection {
+impl From<ReadOutcome> for BatchSelection {
     fn from(outcome: ReadOutcome) -> Self {
         Self::Read(outcome)
     }
@@ -71,14 +71,14 @@ impl From<ReadOutcome> for Selection {
 
 impl LogReader {
     /// Works like [`read`](Self::read), but leaves a long run of batches in its file if the run is in the page cache.
-    pub fn select(&self, request: &LogRead) -> Result<Selection, StoreError> {
+    pub fn select(&self, request: &LogRead) -> Result<BatchSelection, StoreError> {
         self.at_first_batch(request, |mut chain, request| {
             let start = (chain.pos, chain.reached);
             if let Some(selection) = self.extent(&mut chain, request)? {
                 return Ok(selection);
             }
             (chain.pos, chain.reached) = start;
-            self.read_from(chain, request).map(Selection::Read)
+            self.read_from(chain, request).map(BatchSelection::Read)
         })
     }
 
@@ -92,7 +92,7 @@ impl LogReader {
     }
 
     /// `None` leaves the batches to an ordinary read, which is also the one that reports damage.
-    fn extent(&self, chain: &mut Chain, request: &LogRead) -> Result<Option<Selection>, StoreError> {
+    fn extent(&self, chain: &mut Chain, request: &LogRead) -> Result<Option<BatchSelection>, StoreError> {
         let segment = &chain.segment;
         let pos = chain.pos;
         let least_end = pos.saturating_add(as_u64(MIN_EXTENT_BYTES));
@@ -123,7 +123,7 @@ impl LogReader {
                 let reader = self.clone();
                 let next_offset = chain.reached;
                 let following = LogRead { from: next_offset, mode: ReadMode::Block, ..*request };
-                let extent = Extent {
+                let extent = SegmentExtent {
                     reader,
                     segment,
                     file,
@@ -135,7 +135,7 @@ impl LogReader {
                     bytes,
                     next_offset,
                 };
-                Ok(Some(Selection::Extent(extent)))
+                Ok(Some(BatchSelection::Extent(extent)))
             }
             Run::Short => Ok(None),
             Run::Cold if file.supports_nowait() => {
@@ -214,12 +214,12 @@ fn scan_run(chain: &mut Chain, window: &mut Window, checked_end: u64, request: &
 }
 
 /// Extends a checksum by the fields that a batch's own leaves out.
-fn add_header(sum: u32, header: &Header) -> u32 {
+fn add_header(sum: u32, header: &BatchHeader) -> u32 {
     let sum = crc32c::crc32c_append(sum, &header.base_offset.to_be_bytes());
     crc32c::crc32c_append(sum, &header.leader_epoch.to_be_bytes())
 }
 
-impl Extent {
+impl SegmentExtent {
     /// Whether the file has left the log, and is open only for its readers.
     pub fn is_removed(&self) -> bool {
         self.segment.is_removed()

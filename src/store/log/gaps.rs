@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::log::GapEntry;
 
 use crate::StoreError;
@@ -69,7 +69,7 @@ impl Gaps {
         segment: &Segment,
         pos: u64,
         reached: Offset,
-        header: &Header,
+        header: &BatchHeader,
         size: usize,
     ) -> Result<Offset, StoreError> {
         if matches!(&self.kind, Kind::Listed(bytes, _) if !bytes.contains(&pos)) {

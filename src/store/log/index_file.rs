@@ -12,7 +12,7 @@ use std::path::PathBuf;
 
 use parking_lot::{Mutex, RwLock};
 
-use oncelog_engine::log::Entry;
+use oncelog_engine::log::IndexEntry;
 use oncelog_engine::log::index::partition_point;
 
 use crate::StoreError;
@@ -81,7 +81,7 @@ pub(super) struct Summed<E> {
     sums: Vec<u32>,
 }
 
-impl<E: Entry> Summed<E> {
+impl<E: IndexEntry> Summed<E> {
     pub(super) fn new() -> Self {
         Self { count: 0, last: None, sums: Vec::new() }
     }
@@ -99,7 +99,7 @@ impl<E: Entry> Summed<E> {
 }
 
 /// Adds `entries` to the checksums of the first `count` entries.
-fn extend_sums<E: Entry>(sums: &mut Vec<u32>, count: u64, entries: &[E]) {
+fn extend_sums<E: IndexEntry>(sums: &mut Vec<u32>, count: u64, entries: &[E]) {
     for (at, entry) in (count..).zip(entries) {
         let sum = add_to_sum(sums.last().copied().unwrap_or(0), std::slice::from_ref(entry));
         if !at.is_multiple_of(CHUNK_ENTRIES) {
@@ -109,7 +109,7 @@ fn extend_sums<E: Entry>(sums: &mut Vec<u32>, count: u64, entries: &[E]) {
     }
 }
 
-fn add_to_sum<E: Entry>(sum: u32, entries: &[E]) -> u32 {
+fn add_to_sum<E: IndexEntry>(sum: u32, entries: &[E]) -> u32 {
     let mut bytes = Vec::with_capacity(entries.len().saturating_mul(E::BYTES));
     entries.iter().for_each(|entry| entry.encode(&mut bytes));
     crc32c::crc32c_append(sum, &bytes)
@@ -129,7 +129,7 @@ impl<E> State<E> {
     }
 }
 
-impl<E: Entry> IndexFile<E> {
+impl<E: IndexEntry> IndexFile<E> {
     /// Creates an index that has no file yet.
     pub(super) fn empty(path: PathBuf) -> Self {
         Self::with(path, Written::Known { count: 0, last: None })

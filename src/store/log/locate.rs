@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::log::OffsetEntry;
 
 use crate::StoreError;
@@ -35,7 +35,7 @@ pub(super) enum Located {
 }
 
 /// The position, header and size of a batch that a search has passed.
-type Passed = (u64, Header, usize);
+type Passed = (u64, BatchHeader, usize);
 
 impl LogReader {
     /// Finds the batch that holds `from`, or the first one after it. The next segment begins at `end`.

@@ -47,37 +47,39 @@ use std::sync::atomic::AtomicI64;
 use parking_lot::{Mutex, RwLock};
 
 use oncelog_engine::Offset;
-use oncelog_engine::compaction::Progress;
+use oncelog_engine::compaction::CompactionProgress;
 use oncelog_engine::log::restore_gaps::RestoreGaps;
 use oncelog_engine::log::{LeaderEpochs, SegmentSettings, SegmentStats};
 
-pub use append::{Appended, SyncJob};
-pub use committed::{Delivery, SkippedBytes};
-pub use compaction::{Change, PROGRESS_FILE, Pass, PassLimits, Step, SwapSizes, estimate_need, is_swap_file};
+pub use append::{AppendResult, SyncJob};
+pub use committed::{BatchDelivery, SkippedBytes};
+pub use compaction::{
+    CompactionChange, CompactionPass, CompactionStep, PROGRESS_FILE, PassLimits, SwapSizes, estimate_need, is_swap_file,
+};
 pub use directory::{
-    DirOwner, Leftovers, condemn_dir_of, delete_dir, delete_dir_of, dir_owner, dirs_with_records,
+    DirOwner, LeftoverDirs, condemn_dir_of, delete_dir, delete_dir_of, dir_owner, dirs_with_records,
     is_from_unknown_start, is_partition, remove_condemned, remove_leftovers, write_topic_id,
 };
-pub use extent::{Extent, Selection};
+pub use extent::{BatchSelection, SegmentExtent};
 pub use oncelog_engine::coordinator::rows::RecoveryPoint;
-pub use oncelog_engine::log::scan::Tail;
+pub use oncelog_engine::log::scan::CrashTail;
 pub use open::{EPOCHS_FILE, LogFacts, METADATA_FILE, OpenReport, TruncatedTail, TxnIndexes};
 pub use placement::{case_of, displaced, free_journal_names, in_way_of_journal, is_dir, stored_dir};
 pub use prefetch::{prefetch_for_opening, uncached_for_opening};
 pub use reader::{LogRead, LogReader, ReadOutcome};
-pub use redo::Redo;
-pub use replay::Replay;
+pub use redo::LogRedo;
+pub use replay::LogVisitor;
 pub use restore_gaps::restore_gaps_of;
 pub use retention::{
     DroppedSegments, FilesLeft, begins_before, bytes_of, end_of, has_deleted_segment, may_expire, unverified_bytes_of,
 };
-pub use salvage::Salvaged;
-pub use scrub::Scrub;
+pub use salvage::SalvagedLog;
+pub use scrub::SegmentScrub;
 pub use span::{LogSpan, TxnIndexCopies, span_of};
 pub use timestamps::{TimestampOffset, TimestampSearch};
 pub use traffic::{LastWrite, last_write};
 pub use txn_indexes::COUNTS_FILE;
-pub use verify::{Finding, FindingKind, VerifiedLog, verify};
+pub use verify::{FileFinding, FindingKind, VerifiedLog, verify};
 
 use compaction::{SwapGate, SwapRemains};
 use reader::Hints;
@@ -111,7 +113,7 @@ struct SharedLog {
     /// They change only before the log has a reader.
     restore_gaps: RwLock<RestoreGaps>,
     hints: Mutex<Hints>,
-    progress: Mutex<Progress>,
+    progress: Mutex<CompactionProgress>,
     gate: SwapGate,
     /// No batch that was appended ends above this offset.
     written_end: AtomicI64,
@@ -139,7 +141,7 @@ impl SharedLog {
 
 /// The writing side of a partition's log. Its methods are grouped by job, in the order in which the owner calls them:
 ///
-/// 1. Open (`open.rs`): `create` or `open`, after [`Redo`] has applied the journal. If the log is damaged,
+/// 1. Open (`open.rs`): `create` or `open`, after [`LogRedo`] has applied the journal. If the log is damaged,
 ///    `open_damaged` (`salvage.rs`) returns a reader for its intact prefix. After a restore, `leave_gap` follows
 ///    (`restore_gaps.rs`), for which `peak_rate` (`traffic.rs`) gives the estimate.
 /// 2. Write (`append.rs`), in each turn: `append`, `record_aborted` for each abort marker, then `take_unsynced`.
@@ -148,7 +150,7 @@ impl SharedLog {
 ///    precedes the last one.
 /// 4. Delete old segments (`retention.rs`): `expired`, `roll` if the active segment has expired too, and a recovery point.
 ///    Once the new log start is durable, `drop_below` and then `unlink`.
-/// 5. Compact (`compaction/swap.rs`): `apply` for each change that a [`Pass`] has prepared on another thread.
+/// 5. Compact (`compaction/swap.rs`): `apply` for each change that a [`CompactionPass`] has prepared on another thread.
 ///
 /// A backup calls `span` and `keep_snapshots` (`span.rs`), and a follower only `open` and `follow` (`follow.rs`). This file has the accessors.
 pub struct Log {

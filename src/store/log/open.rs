@@ -8,17 +8,17 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
 
-use oncelog_engine::compaction::Progress;
+use oncelog_engine::compaction::CompactionProgress;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::log::epochs::partition_metadata;
 use oncelog_engine::log::restore_gaps::RestoreGaps;
-use oncelog_engine::log::scan::{Tail, Verdict};
+use oncelog_engine::log::scan::{CrashTail, TailVerdict};
 use oncelog_engine::log::segments::{FileKind, parse_file_name};
 use oncelog_engine::log::{Incarnations, LeaderEpochs, SegmentSettings, SegmentStats};
 use oncelog_engine::{Offset, SortedSet, TopicId};
 
 use crate::StoreError;
-use crate::disk::{Disk, Flush, TEMPORARY_SUFFIX, read_file, write_file};
+use crate::disk::{Disk, FlushMethod, TEMPORARY_SUFFIX, read_file, write_file};
 use crate::log::compaction::{PROGRESS_FILE, SwapGate, SwapRemains, read_progress};
 use crate::log::continuity::check_sealed;
 use crate::log::prefetch::prefetch_for_opening;
@@ -26,7 +26,7 @@ use crate::log::reached::store_reached;
 use crate::log::reader::Hints;
 use crate::log::recover::{ScanOutcome, recover};
 use crate::log::recovery_point::replace;
-use crate::log::replay::{Replay, replay};
+use crate::log::replay::{LogVisitor, replay};
 use crate::log::restore_gaps::{parse_gap, recorded_gaps};
 use crate::log::retention::remove_saved_bytes;
 use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
@@ -48,7 +48,7 @@ pub struct LogFacts<'a> {
     /// An offset up to which the log was durable, or 0. An invalid batch below it is damage and not a torn tail.
     pub proven_end: Offset,
     /// What a crash can have done to the bytes after the recovery point.
-    pub tail: Tail,
+    pub tail: CrashTail,
     /// The leader epochs that this broker has used.
     pub starts: &'a Incarnations,
 }
@@ -56,7 +56,14 @@ pub struct LogFacts<'a> {
 impl<'a> LogFacts<'a> {
     /// For a log of which nothing is known but its row.
     pub fn after_crash(row: &PartitionRow, starts: &'a Incarnations) -> Self {
-        Self { point: row.point, log_start: row.log_start, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts }
+        Self {
+            point: row.point,
+            log_start: row.log_start,
+            clean: false,
+            proven_end: 0,
+            tail: CrashTail::MayBeTorn,
+            starts,
+        }
     }
 }
 
@@ -70,7 +77,7 @@ pub struct TruncatedTail {
     /// The number of bytes removed.
     pub bytes: u64,
     /// `TornTail`, or `Hole` if valid batches followed the invalid one.
-    pub verdict: Verdict,
+    pub verdict: TailVerdict,
     /// The file that preserves the first 16 MiB of the removed bytes, or `None` if the disk is full or replicated.
     pub kept: Option<PathBuf>,
 }
@@ -150,7 +157,7 @@ impl Log {
         dir: &Path,
         settings: SegmentSettings,
         facts: LogFacts<'_>,
-        visitor: &mut dyn Replay,
+        visitor: &mut dyn LogVisitor,
     ) -> Result<(Self, OpenReport), StoreError> {
         prefetch_for_opening(&*disk, dir, facts.point);
         let location = LogDir { disk, dir: dir.to_path_buf() };
@@ -284,7 +291,7 @@ pub(super) struct DirListing {
     /// The proven end that earlier startups stored (`reached.rs`).
     proven_end: Offset,
     remains: SwapRemains,
-    pub(super) progress: Progress,
+    pub(super) progress: CompactionProgress,
     pub(super) restore_gaps: RestoreGaps,
 }
 
@@ -460,7 +467,7 @@ pub(super) fn store_proven_end(location: &LogDir, facts: &LogFacts<'_>, end: Off
     if !matches!(error, StoreError::Damaged(_)) || end <= facts.point.map_or(0, |point| point.synced_offset) {
         return error;
     }
-    match store_reached(location, facts.point, end, Flush::Each) {
+    match store_reached(location, facts.point, end, FlushMethod::Each) {
         Err(broken) if broken.is_fatal() => broken,
         // A lack of resources must not hide the damage.
         Ok(()) | Err(_) => error,

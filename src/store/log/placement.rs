@@ -6,7 +6,7 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use oncelog_engine::catalog::{Case, Topic};
+use oncelog_engine::catalog::{NameCase, Topic};
 use oncelog_engine::log::segments::{JOURNAL_PARTITIONS, JOURNAL_TOPIC, partition_dir};
 use oncelog_engine::{PartitionId, SortedMap};
 
@@ -18,9 +18,9 @@ use crate::disk::Disk;
 const PROBE: &str = "META.DB";
 
 /// Finds out how the volume compares names, without writing to it. `meta.db` must exist.
-pub fn case_of(disk: &dyn Disk) -> Result<Case, StoreError> {
+pub fn case_of(disk: &dyn Disk) -> Result<NameCase, StoreError> {
     let is_found = disk.exists(Path::new(PROBE)).map_err(|error| StoreError::from_read(PROBE, &error))?;
-    Ok(if is_found && !is_listed(disk, PROBE)? { Case::Ignored } else { Case::Distinguished })
+    Ok(if is_found && !is_listed(disk, PROBE)? { NameCase::Ignored } else { NameCase::Distinguished })
 }
 
 /// Returns where a partition is in a data directory or backup, even if only an earlier release has opened that.
@@ -59,8 +59,8 @@ pub fn in_way_of_journal(disk: &dyn Disk, topics: &[Topic]) -> Result<Option<Str
             return Ok(Some(name));
         }
     }
-    match topics.iter().find(|topic| Case::Ignored.confuses(topic.name.as_str(), JOURNAL_TOPIC)) {
-        Some(topic) if case_of(disk)? == Case::Ignored => Ok(Some(topic.name.to_string())),
+    match topics.iter().find(|topic| NameCase::Ignored.confuses(topic.name.as_str(), JOURNAL_TOPIC)) {
+        Some(topic) if case_of(disk)? == NameCase::Ignored => Ok(Some(topic.name.to_string())),
         Some(_) | None => Ok(None),
     }
 }
@@ -75,7 +75,7 @@ pub fn displaced(disk: &dyn Disk, topics: &[Topic]) -> Result<SortedMap<Partitio
     }
     alike.retain(|_, topics| topics.len() > 1);
     let mut displaced = SortedMap::new();
-    if alike.is_empty() || case_of(disk)? == Case::Distinguished {
+    if alike.is_empty() || case_of(disk)? == NameCase::Distinguished {
         return Ok(displaced);
     }
     let mut claims: SortedMap<String, Vec<(PartitionId, &Topic)>> = SortedMap::new();

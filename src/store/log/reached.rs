@@ -6,7 +6,7 @@
 use oncelog_engine::Offset;
 
 use crate::StoreError;
-use crate::disk::Flush;
+use crate::disk::FlushMethod;
 use crate::log::open::{list, parse_proven_end};
 use crate::log::segment::{LogDir, path_text, remove_if_there};
 use crate::log::{Log, RecoveryPoint};
@@ -19,17 +19,17 @@ impl Log {
         if self.next_offset == 0 {
             return Ok(());
         }
-        store_reached(&self.shared.location, point, self.next_offset, Flush::Each)
+        store_reached(&self.shared.location, point, self.next_offset, FlushMethod::Each)
     }
 }
 
 /// Records `end`, unless the recovery point or an earlier file proves as much. Outdated files are removed, so a caller
-/// that flushes [`Flush::Together`] must keep its own proof of `end` until then.
+/// that flushes [`FlushMethod::Together`] must keep its own proof of `end` until then.
 pub(super) fn store_reached(
     location: &LogDir,
     point: Option<RecoveryPoint>,
     end: Offset,
-    flush: Flush,
+    flush: FlushMethod,
 ) -> Result<(), StoreError> {
     let synced = point.map_or(0, |point| point.synced_offset);
     let stored: Vec<Offset> = list(location)?.iter().filter_map(|name| parse_proven_end(name)).collect();
@@ -46,7 +46,7 @@ pub(super) fn store_reached(
             Err(error) => return Err(error),
         }
     }
-    if end > synced && flush == Flush::Each {
+    if end > synced && flush == FlushMethod::Each {
         // A file that is there already may be from a startup that ended before this flush.
         location.sync_dir()?;
     }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::{HEADER_BYTES, Header, marker};
+use oncelog_engine::batch::{BatchHeader, HEADER_BYTES, marker};
 use oncelog_engine::fetch::committed::HiddenStretches;
 use oncelog_engine::log::OffsetEntry;
 use oncelog_engine::log::outline::BatchHead;
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::partition::AbortedTxn;
 
 use crate::StoreError;
 use crate::log::chain::{Chain, Next};
@@ -53,7 +53,7 @@ pub enum ReadOutcome {
         next_offset: Offset,
     },
     /// The first batch exceeds `memory_bytes`, so only its header is returned.
-    TooLarge(Header),
+    TooLarge(BatchHeader),
     /// A non-blocking read did not find the bytes in the page cache.
     WouldBlock,
     /// The offset is below the oldest segment, or its segment has just been removed.
@@ -237,7 +237,7 @@ impl LogReader {
         upper: Offset,
         mode: ReadMode,
     ) -> Result<Option<Vec<(i64, Offset)>>, StoreError> {
-        Ok(self.aborted_entries(from, upper, mode)?.as_deref().map(Aborted::listed))
+        Ok(self.aborted_entries(from, upper, mode)?.as_deref().map(AbortedTxn::listed))
     }
 
     /// Returns the index entries for [`aborted`](Self::aborted), in marker order.
@@ -246,24 +246,24 @@ impl LogReader {
         from: Offset,
         upper: Offset,
         mode: ReadMode,
-    ) -> Result<Option<Vec<Aborted>>, StoreError> {
+    ) -> Result<Option<Vec<AbortedTxn>>, StoreError> {
         self.steady(mode, || None, || self.find_aborted(from, upper, mode))
     }
 
-    fn find_aborted(&self, from: Offset, upper: Offset, mode: ReadMode) -> Result<Option<Vec<Aborted>>, StoreError> {
+    fn find_aborted(&self, from: Offset, upper: Offset, mode: ReadMode) -> Result<Option<Vec<AbortedTxn>>, StoreError> {
         let segments = self.shared.segments();
         let first = segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
         let mut found = Vec::new();
         let mut is_done = false;
         for segment in segments.iter().skip(first) {
-            let mut take = |entry: Aborted| {
+            let mut take = |entry: AbortedTxn| {
                 if entry.touches(from, upper) {
                     found.push(entry);
                 }
                 is_done = entry.ends_search(upper);
                 !is_done
             };
-            let skips = |entry: &Aborted| entry.last_offset < from;
+            let skips = |entry: &AbortedTxn| entry.last_offset < from;
             match segment.aborted.each_after(segment.disk(), &skips, mode, &mut take)? {
                 Lookup::Found(()) if is_done => break,
                 Lookup::Found(()) => {}
@@ -323,7 +323,7 @@ impl LogReader {
         let wanted = request.max_bytes.min(request.memory_bytes).min(in_range).max(HEADER_BYTES).min(in_file);
         let mut bytes = Vec::new();
         read_more(&chain, &mut bytes, wanted, request.mode)?;
-        let Some(first) = Header::read(&bytes) else { return cut_short(&chain, request.mode) };
+        let Some(first) = BatchHeader::read(&bytes) else { return cut_short(&chain, request.mode) };
         let size = chain.check(&first)?;
         if first.base_offset >= request.limit || (size > request.max_bytes && !request.at_least_one) {
             return Ok(empty_read(request.from));
@@ -402,7 +402,7 @@ fn cut_short(chain: &Chain, mode: ReadMode) -> Result<ReadOutcome, StoreError> {
 /// Passes the first batch of `bytes` and returns its size, if it is whole, sound and below `limit`. The read that begins
 /// at a damaged batch reports it.
 fn take_batch(chain: &mut Chain, bytes: &[u8], limit: Offset) -> Option<usize> {
-    let header = Header::read(bytes).filter(|header| header.last_offset() < limit)?;
+    let header = BatchHeader::read(bytes).filter(|header| header.last_offset() < limit)?;
     let batch = bytes.get(..header.size()?)?;
     let is_sound = chain.check(&header).is_ok() && chain.verify_bytes(&header, batch).is_ok();
     is_sound.then(|| chain.pass(&header, batch.len())).map(|()| batch.len())

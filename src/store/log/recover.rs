@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::{HEADER_BYTES, Header};
+use oncelog_engine::batch::{BatchHeader, HEADER_BYTES};
 use oncelog_engine::log::scan::{
-    Expected, Flaw, MAX_CANDIDATES, Tail, Verdict, check_header, check_sum, find_candidate, verdict,
+    BatchFlaw, CrashTail, ExpectedBatch, MAX_CANDIDATES, TailVerdict, check_header, check_sum, find_candidate, verdict,
 };
 use oncelog_engine::log::segments::torn_name;
 use oncelog_engine::log::{OffsetEntry, SegmentSettings, SegmentStats, TimeEntry};
@@ -41,7 +41,7 @@ impl ScanOutcome {
 
 pub(super) struct ScanCursor {
     pub(super) pos: u64,
-    pub(super) expected: Expected,
+    pub(super) expected: ExpectedBatch,
     pub(super) stats: SegmentStats,
 }
 
@@ -54,7 +54,7 @@ pub(super) fn recover(
 ) -> Result<ScanOutcome, StoreError> {
     let (first, pos, offset) = starting_point(segments, facts)?;
     let mut recovered = ScanOutcome::untouched(offset);
-    let mut expected = Expected { next_offset: offset, leader_epoch: 0 };
+    let mut expected = ExpectedBatch { next_offset: offset, leader_epoch: 0 };
     let mut pos = pos;
     for (at, segment) in segments.iter().enumerate().skip(first) {
         let (size, source) = open_uncached(segment, pos, &mut recovered)?;
@@ -129,7 +129,12 @@ fn open_uncached(
     Ok((size, source))
 }
 
-fn check_contiguous(segment: &Segment, end: &ScanCursor, flaw: Option<Flaw>, next: Offset) -> Result<(), StoreError> {
+fn check_contiguous(
+    segment: &Segment,
+    end: &ScanCursor,
+    flaw: Option<BatchFlaw>,
+    next: Offset,
+) -> Result<(), StoreError> {
     match flaw {
         Some(flaw) => Err(segment.damaged(end.pos, &format!("{flaw:?} in a sealed segment"))),
         None if end.expected.next_offset != next => {
@@ -150,22 +155,23 @@ fn scan(
     start: ScanCursor,
     settings: &SegmentSettings,
     facts: Option<&LogFacts<'_>>,
-) -> Result<(ScanCursor, Option<Flaw>), StoreError> {
+) -> Result<(ScanCursor, Option<BatchFlaw>), StoreError> {
     let mut at = start;
     // Epoch 0 is also the expected value when no batch precedes.
     let is_known = |epoch: i32| epoch == 0 || facts.is_none_or(|facts| facts.starts.contains(epoch));
     // A known epoch after an unknown one shows that a bit has flipped. After a power cut that is no reason to truncate.
-    let confirms =
-        |next: Header| !is_known(next.leader_epoch) || facts.is_none_or(|facts| facts.tail == Tail::MayBeTorn);
+    let confirms = |next: BatchHeader| {
+        !is_known(next.leader_epoch) || facts.is_none_or(|facts| facts.tail == CrashTail::MayBeTorn)
+    };
     while at.pos < window.end() {
         let mut found = verify_batch(window, at.pos, Some(at.expected))?;
         if let Ok((header, size)) = found
             && !is_known(header.leader_epoch)
             && is_known(at.expected.leader_epoch)
-            && !verify_batch(window, at.pos.saturating_add(as_u64(size)), Some(Expected::after(&header)))?
+            && !verify_batch(window, at.pos.saturating_add(as_u64(size)), Some(ExpectedBatch::after(&header)))?
                 .is_ok_and(|(next, _)| confirms(next))
         {
-            found = Err(Flaw::LoneEpoch);
+            found = Err(BatchFlaw::LoneEpoch);
         }
         match found {
             Ok((header, size)) => index_batch(segment, &mut at, &header, size, settings),
@@ -182,7 +188,7 @@ fn scan(
 pub(super) fn index_batch(
     segment: &Segment,
     at: &mut ScanCursor,
-    header: &Header,
+    header: &BatchHeader,
     size: usize,
     settings: &SegmentSettings,
 ) {
@@ -195,31 +201,31 @@ pub(super) fn index_batch(
         segment.times.push(entry);
     }
     at.pos = at.pos.saturating_add(as_u64(size));
-    at.expected = Expected::after(header);
+    at.expected = ExpectedBatch::after(header);
 }
 
 /// Verifies the header and checksum of the batch at `pos`, and that it continues `expected` if that is given.
 pub(super) fn verify_batch(
     window: &mut Window,
     pos: u64,
-    expected: Option<Expected>,
-) -> Result<Result<(Header, usize), Flaw>, StoreError> {
+    expected: Option<ExpectedBatch>,
+) -> Result<Result<(BatchHeader, usize), BatchFlaw>, StoreError> {
     let left = window.end().saturating_sub(pos);
     let header = match window.view(pos, HEADER_BYTES)? {
-        Peeked::Bytes(bytes) => Header::read(bytes),
+        Peeked::Bytes(bytes) => BatchHeader::read(bytes),
         Peeked::Short | Peeked::WouldBlock => None,
     };
     let Some(header) = header else {
-        return Ok(Err(Flaw::ShortHeader));
+        return Ok(Err(BatchFlaw::ShortHeader));
     };
-    let unbound = Expected { next_offset: header.base_offset, leader_epoch: header.leader_epoch };
+    let unbound = ExpectedBatch { next_offset: header.base_offset, leader_epoch: header.leader_epoch };
     let size = match check_header(&header, left, expected.unwrap_or(unbound)) {
         Ok(size) => size,
         Err(flaw) => return Ok(Err(flaw)),
     };
     Ok(match window.view(pos, size)? {
         Peeked::Bytes(bytes) => check_sum(&header, bytes).map(|()| (header, size)),
-        Peeked::Short | Peeked::WouldBlock => Err(Flaw::ShortBatch),
+        Peeked::Short | Peeked::WouldBlock => Err(BatchFlaw::ShortBatch),
     })
 }
 
@@ -228,15 +234,15 @@ fn resolve_tail(
     segment: &Segment,
     window: &mut Window,
     end: &ScanCursor,
-    flaw: Option<Flaw>,
+    flaw: Option<BatchFlaw>,
     facts: &LogFacts<'_>,
 ) -> Result<Option<TruncatedTail>, StoreError> {
     let next = end.expected.next_offset;
     let proven_end = facts.proven_end;
-    if let Some(flaw) = flaw.filter(|_| facts.tail == Tail::AsWritten && next >= proven_end)
+    if let Some(flaw) = flaw.filter(|_| facts.tail == CrashTail::AsWritten && next >= proven_end)
         && !is_unfinished(window, end.pos, end.expected)?
     {
-        let why = if flaw == Flaw::LoneEpoch {
+        let why = if flaw == BatchFlaw::LoneEpoch {
             format!(
                 "meta.db does not know the leader epoch at offset {next}: it is damaged, or meta.db is older than the logs"
             )
@@ -246,16 +252,16 @@ fn resolve_tail(
         // The batch is flushed by now, and must count as damage after a power cut too.
         return Err(store_proven_end(&segment.location, facts, next.saturating_add(1), segment.damaged(end.pos, &why)));
     }
-    let may_have_hole = flaw.is_some() && next >= proven_end && facts.tail == Tail::MayBeTorn;
+    let may_have_hole = flaw.is_some() && next >= proven_end && facts.tail == CrashTail::MayBeTorn;
     let more = may_have_hole && next_valid_batch(window, end.pos, next)?.is_some();
     let verdict = verdict(flaw, next, proven_end, more);
     match verdict {
-        Verdict::Sound => Ok(None),
-        Verdict::Damage => {
+        TailVerdict::Sound => Ok(None),
+        TailVerdict::Damage => {
             let flaw = flaw.map_or("the file ends".to_owned(), |flaw| format!("{flaw:?}"));
             Err(segment.damaged(end.pos, &format!("{flaw}, though the log had reached offset {proven_end}")))
         }
-        Verdict::TornTail | Verdict::Hole => {
+        TailVerdict::TornTail | TailVerdict::Hole => {
             // With checksums a torn tail cannot be damage, and every take-over during a large append leaves one.
             let kept = if segment.disk().is_replicated() { None } else { keep_torn(segment, window, end.pos)? };
             let bytes = window.end().saturating_sub(end.pos);
@@ -342,7 +348,7 @@ fn ignore_disk_full(error: &StoreError) -> Result<Option<PathBuf>, StoreError> {
 fn restore_indexes(
     segment: &Segment,
     pos: u64,
-    expected: Expected,
+    expected: ExpectedBatch,
     settings: &SegmentSettings,
 ) -> Result<ScanCursor, StoreError> {
     let mut window = segment.window(pos, WALK_BYTES)?;

@@ -19,15 +19,15 @@ use super::reached::store_reached;
 use super::recover::verify_batch;
 use super::segment::{Indexes, LogDir, Segment, path_text};
 use super::window::{Walked, as_u64};
-use super::{DirOwner, LogPosition, Tail, dir_owner};
+use super::{CrashTail, DirOwner, LogPosition, dir_owner};
 use crate::StoreError;
 use crate::cache::{Eviction, drop_cache};
-use crate::disk::{Disk, Flush};
+use crate::disk::{Disk, FlushMethod};
 
 const WALK_BYTES: usize = 16 << 10;
 
 /// The state of one log during journal replay.
-pub struct Redo {
+pub struct LogRedo {
     location: LogDir,
     row: PartitionRow,
     /// Every marker before this position has a durable decision. A recovery point proves that too, because it is stored
@@ -37,7 +37,7 @@ pub struct Redo {
     written: Option<Segment>,
 }
 
-impl Redo {
+impl LogRedo {
     pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, row: PartitionRow) -> Self {
         let point =
             row.point.map(|at| LogPosition { base: at.active_base, pos: at.synced_pos, offset: at.synced_offset });
@@ -80,10 +80,10 @@ impl Redo {
     }
 
     /// Truncates the log at its first unproven marker and flushes it.
-    pub fn finish(&self, tail: Tail, flush: Flush) -> Result<(), StoreError> {
-        let flushes = flush == Flush::Each;
+    pub fn finish(&self, tail: CrashTail, flush: FlushMethod) -> Result<(), StoreError> {
+        let flushes = flush == FlushMethod::Each;
         self.written.iter().filter(|_| flushes).try_for_each(Segment::sync)?;
-        if !self.row.transactional || !flushes && tail == Tail::AsWritten || is_in(Bug::UnprovenTailBelieved) {
+        if !self.row.transactional || !flushes && tail == CrashTail::AsWritten || is_in(Bug::UnprovenTailBelieved) {
             return Ok(());
         }
         let names = list(&self.location)?;
@@ -93,7 +93,7 @@ impl Redo {
         while let Some(base) = bases.next() {
             let segment = self.segment(base)?;
             let from = if base == self.proven.base { self.proven.pos } else { 0 };
-            if tail == Tail::MayBeTorn
+            if tail == CrashTail::MayBeTorn
                 && let Some(position) = first_marker(&segment, from)?
             {
                 return self.cut(&segment, position, bases.rev());
@@ -108,7 +108,7 @@ impl Redo {
 
     /// Records the log's end in the journal beside the log, because the journal is about to be retired. Call it after
     /// [`finish`](Self::finish).
-    pub(crate) fn store_end(&self, flush: Flush) -> Result<(), StoreError> {
+    pub(crate) fn store_end(&self, flush: FlushMethod) -> Result<(), StoreError> {
         if self.proven.offset <= self.row.point.map_or(0, |point| point.synced_offset) {
             return Ok(());
         }

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::log::LeaderEpochs;
-use oncelog_engine::log::scan::Flaw;
+use oncelog_engine::log::scan::BatchFlaw;
 use oncelog_engine::log::segments::FileKind;
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::partition::AbortedTxn;
 
 use crate::StoreError;
 use crate::disk::read_file;
@@ -17,13 +17,13 @@ use crate::log::segment::{LogDir, Segment, WALK_BYTES, path_text, remove_if_ther
 use crate::log::window::{Peeked, Walked, Window, as_u64};
 
 /// A visitor that rebuilds a partition's state from its log.
-pub trait Replay {
+pub trait LogVisitor {
     /// Loads a snapshot. Returns false if it is invalid, and the next older one is then tried.
     fn snapshot(&mut self, bytes: &[u8]) -> bool;
 
     /// Applies the next batch after the snapshot. `control` holds the bytes of a control batch. Returns the transaction
     /// that the batch aborts, which is added to the transaction index (T-505).
-    fn batch(&mut self, header: &Header, control: Option<&[u8]>) -> Option<Aborted>;
+    fn batch(&mut self, header: &BatchHeader, control: Option<&[u8]>) -> Option<AbortedTxn>;
 }
 
 /// Loads the newest snapshot that `visitor` accepts and passes it every later batch. Returns that snapshot's offset and
@@ -31,7 +31,7 @@ pub trait Replay {
 pub(super) fn replay(
     found: &LogFiles,
     epochs: &mut LeaderEpochs,
-    visitor: &mut dyn Replay,
+    visitor: &mut dyn LogVisitor,
 ) -> Result<(Option<Offset>, u32), StoreError> {
     let (snapshot, rejected) = load_snapshot(found, visitor)?;
     let first = found.segments.first().map_or(found.next_offset, |segment| segment.base);
@@ -50,7 +50,7 @@ pub(super) fn replay(
     Ok((snapshot, rejected))
 }
 
-fn load_snapshot(found: &LogFiles, visitor: &mut dyn Replay) -> Result<(Option<Offset>, u32), StoreError> {
+fn load_snapshot(found: &LogFiles, visitor: &mut dyn LogVisitor) -> Result<(Option<Offset>, u32), StoreError> {
     let location = &found.location;
     let mut rejected = 0_u32;
     for offset in snapshots(location)? {
@@ -79,7 +79,7 @@ pub(super) fn visit(
     segment: &Arc<Segment>,
     from: Offset,
     epochs: &mut LeaderEpochs,
-    visitor: &mut dyn Replay,
+    visitor: &mut dyn LogVisitor,
 ) -> Result<(), StoreError> {
     let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
     let mut pos = segment.start_for(from)?;
@@ -92,7 +92,7 @@ pub(super) fn visit(
             Walked::Flawed(flaw) => return Err(segment.damaged(pos, &format!("{flaw:?}"))),
         };
         if header.base_offset < reached {
-            return Err(segment.damaged(pos, &format!("{:?}", Flaw::WrongOffset)));
+            return Err(segment.damaged(pos, &format!("{:?}", BatchFlaw::WrongOffset)));
         }
         reached = header.next_offset();
         if header.last_offset() >= from {
@@ -109,9 +109,9 @@ pub(super) fn replay_batch(
     segment: &Segment,
     window: &mut Window,
     pos: u64,
-    header: &Header,
+    header: &BatchHeader,
     size: usize,
-    visitor: &mut dyn Replay,
+    visitor: &mut dyn LogVisitor,
 ) -> Result<(), StoreError> {
     let control = match header.is_control().then(|| window.view(pos, size)).transpose()? {
         Some(Peeked::Bytes(bytes)) => Some(bytes),

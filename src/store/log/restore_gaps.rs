@@ -10,7 +10,7 @@
 use std::path::Path;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::{Header, remains};
+use oncelog_engine::batch::{BatchHeader, remains};
 use oncelog_engine::log::loss::LastBatch;
 use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap, RestoreGaps};
 use oncelog_engine::log::segments::is_filler;
@@ -161,7 +161,7 @@ impl LogReader {
         &self,
         from: Offset,
         end: Offset,
-        counts: &dyn Fn(&Header) -> bool,
+        counts: &dyn Fn(&BatchHeader) -> bool,
     ) -> Result<Offset, StoreError> {
         let mut found = from;
         let mut next = from;

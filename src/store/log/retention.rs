@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use oncelog_engine::Offset;
 use oncelog_engine::log::segments::{FileKind, file_name, parse_file_name};
-use oncelog_engine::log::{Entry, Retention, SegmentSpan, SegmentStats, TimeEntry};
+use oncelog_engine::log::{IndexEntry, RetentionLimits, SegmentSpan, SegmentStats, TimeEntry};
 
 use crate::StoreError;
 use crate::disk::Disk;
@@ -44,7 +44,7 @@ impl LogReader {
     /// Returns the end offset of the last expired segment, or the start of a gap that holds retention back.
     fn find_expired(
         &self,
-        retention: &Retention,
+        retention: &RetentionLimits,
         limit: Offset,
         end: Offset,
         now_ms: i64,
@@ -76,7 +76,7 @@ impl LogReader {
     /// Runs [`Log::expired`] as a preliminary check without the owner, using the log end that the caller knows.
     pub fn expired(
         &self,
-        retention: &Retention,
+        retention: &RetentionLimits,
         limit: Offset,
         end: Offset,
         now_ms: i64,
@@ -107,7 +107,12 @@ impl Log {
 
     /// Returns the end offset of the last expired segment, which is at most `limit`. If that is the active segment, it
     /// can be dropped only after a [`roll`](Self::roll).
-    pub fn expired(&self, retention: &Retention, limit: Offset, now_ms: i64) -> Result<Option<Offset>, StoreError> {
+    pub fn expired(
+        &self,
+        retention: &RetentionLimits,
+        limit: Offset,
+        now_ms: i64,
+    ) -> Result<Option<Offset>, StoreError> {
         self.reader().find_expired(retention, limit, self.next_offset, now_ms)
     }
 
@@ -180,7 +185,7 @@ impl Log {
 
 /// Estimates whether an unopened log has expired segments, from file names, sizes and a few index entries. The owner
 /// decides after it has opened the log.
-pub fn may_expire(disk: &dyn Disk, dir: &Path, retention: &Retention, now_ms: i64) -> Result<bool, StoreError> {
+pub fn may_expire(disk: &dyn Disk, dir: &Path, retention: &RetentionLimits, now_ms: i64) -> Result<bool, StoreError> {
     let extents = list_segments(disk, dir)?;
     let mut time_of = |at: usize| match extents.get(at) {
         Some(extent) => estimate_newest_ms(disk, dir, extent.base, now_ms),

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::log::scan::Expected;
+use oncelog_engine::log::scan::ExpectedBatch;
 use oncelog_engine::log::segments::FileKind;
 use oncelog_engine::log::{SegmentSettings, SegmentStats};
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::partition::AbortedTxn;
 
 use crate::StoreError;
 use crate::cache::{Eviction, drop_cache};
@@ -19,14 +19,14 @@ use crate::log::index_file::IndexFile;
 use crate::log::open::{DirListing, LogFacts, LogFiles, load_epochs, size_of_segment};
 use crate::log::recover::{ScanCursor, index_batch, verify_batch};
 use crate::log::recovery_point::snapshots;
-use crate::log::replay::{Replay, read_snapshot, visit};
+use crate::log::replay::{LogVisitor, read_snapshot, visit};
 use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES};
 use crate::log::txn_indexes::are_complete;
 use crate::log::window::{Walked, Window};
 use crate::log::{Log, LogReader, ReadMode, SharedLog};
 
 /// The part of a log before the damage.
-pub struct Salvaged {
+pub struct SalvagedLog {
     pub reader: LogReader,
     /// The offset of the first unreadable batch.
     pub end: Offset,
@@ -43,8 +43,8 @@ impl Log {
         dir: &Path,
         settings: SegmentSettings,
         facts: LogFacts<'_>,
-        visitor: &mut dyn Replay,
-    ) -> Result<Salvaged, StoreError> {
+        visitor: &mut dyn LogVisitor,
+    ) -> Result<SalvagedLog, StoreError> {
         let location = LogDir { disk, dir: dir.to_path_buf() };
         let listing = DirListing::of(&location, &facts)?;
         listing.check_start(&location, facts.log_start)?;
@@ -89,7 +89,7 @@ impl Log {
         }
         let leader_epoch = epochs.latest();
         let reader = SharedLog::read_only(found, epochs, listing);
-        Ok(Salvaged { reader, end: next_offset, leader_epoch })
+        Ok(SalvagedLog { reader, end: next_offset, leader_epoch })
     }
 }
 
@@ -141,7 +141,7 @@ fn verify(
     settings: &SegmentSettings,
     gaps_end: Offset,
 ) -> Result<ScanCursor, StoreError> {
-    let expected = Expected { next_offset: segment.base, leader_epoch: 0 };
+    let expected = ExpectedBatch { next_offset: segment.base, leader_epoch: 0 };
     let mut at = ScanCursor { pos: 0, expected, stats: SegmentStats::empty(segment.base, 0) };
     segment.sync()?;
     let file = segment.file()?;
@@ -183,9 +183,9 @@ fn verify(
 
 /// Loads the aborted transactions whose markers are below `from` from the segment's index file.
 fn load_aborted(segment: &Segment, from: Offset) -> Result<(), StoreError> {
-    let file = IndexFile::<Aborted>::unread(segment.location.path(segment.base, FileKind::TransactionIndex));
+    let file = IndexFile::<AbortedTxn>::unread(segment.location.path(segment.base, FileKind::TransactionIndex));
     let mut entries = Vec::new();
-    file.each_after(segment.disk(), &|_| false, ReadMode::Block, &mut |entry: Aborted| {
+    file.each_after(segment.disk(), &|_| false, ReadMode::Block, &mut |entry: AbortedTxn| {
         entries.push(entry);
         true
     })?;

@@ -15,7 +15,7 @@ use crate::log::window::{Window, as_u64};
 use crate::log::{LogReader, ReadMode, SharedLog};
 
 /// Verifies the segments that overlap some offsets, in short steps. It changes nothing, and leaves the page cache alone.
-pub struct Scrub {
+pub struct SegmentScrub {
     reader: LogReader,
     /// An offset in the first segment that is not finished.
     from: Offset,
@@ -27,7 +27,7 @@ pub struct Scrub {
     layout: u64,
 }
 
-impl Scrub {
+impl SegmentScrub {
     /// `limit` must be a batch boundary that the log has reached.
     pub fn new(reader: LogReader, from: Offset, limit: Offset) -> Self {
         Self { reader, from, limit, reached: from, current: None, layout: 0 }

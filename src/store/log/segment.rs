@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::Mutex;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::{HEADER_BYTES, Header};
+use oncelog_engine::batch::{BatchHeader, HEADER_BYTES};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::segments::{FileKind, file_name};
 use oncelog_engine::log::{GapEntry, OffsetEntry, SegmentStats, TimeEntry};
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::partition::AbortedTxn;
 
 use crate::StoreError;
 use crate::disk::{Disk, File};
@@ -20,7 +20,7 @@ use crate::log::ReadMode;
 use crate::log::checked::Checked;
 use crate::log::index_file::{IndexFile, Lookup};
 use crate::log::window::{Walked, Window, as_u64};
-use crate::reclaim::Held;
+use crate::reclaim::HeldFile;
 
 /// The buffer size for scans of whole files.
 pub(super) const WALK_BYTES: usize = 256 * 1024;
@@ -69,7 +69,7 @@ pub(super) struct Segment {
     rebuilt: AtomicBool,
     pub(super) offsets: IndexFile<OffsetEntry>,
     pub(super) times: IndexFile<TimeEntry>,
-    pub(super) aborted: IndexFile<Aborted>,
+    pub(super) aborted: IndexFile<AbortedTxn>,
     pub(super) gaps: IndexFile<GapEntry>,
     pub(super) checked: Arc<Checked>,
 }
@@ -356,7 +356,7 @@ impl Segment {
     }
 
     /// Returns the header of the batch that holds `offset`, searching up to byte `end`. It blocks.
-    pub(super) fn batch_with(&self, offset: Offset, end: u64) -> Result<Option<Header>, StoreError> {
+    pub(super) fn batch_with(&self, offset: Offset, end: u64) -> Result<Option<BatchHeader>, StoreError> {
         let mut pos = self.start_for(offset)?;
         let mut window = self.window(end, 4096)?;
         while let Walked::Batch(header, size) = window.walk(pos)? {
@@ -372,7 +372,7 @@ impl Segment {
     ///
     /// It must not look for their markers. `txn_indexes.rs` has done that, and one that lies after damage cannot be found.
     pub(super) fn cut_aborted(&self, from: Offset) -> Result<(), StoreError> {
-        let keeps = &mut |before: Option<&Aborted>, entry: &Aborted| {
+        let keeps = &mut |before: Option<&AbortedTxn>, entry: &AbortedTxn| {
             let rises = before.is_none_or(|before| before.last_offset < entry.last_offset);
             Ok(rises && entry.first_offset < entry.last_offset && entry.last_offset < from)
         };
@@ -421,7 +421,7 @@ impl Segment {
 pub(super) const REBUILD_INTERVAL: u32 = 4096;
 
 pub(super) fn remove_if_there(disk: &dyn Disk, path: &Path) -> Result<(), StoreError> {
-    let held = Held::open(disk, path);
+    let held = HeldFile::open(disk, path);
     match disk.remove(path).map(|()| held.hand_over()) {
         Ok(()) => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog_engine::log::Entry;
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::log::IndexEntry;
+use oncelog_engine::partition::AbortedTxn;
 use oncelog_engine::{Offset, SortedMap};
 
 use super::open::{DirListing, LogFacts, size_of_segment};
@@ -65,13 +65,13 @@ impl TxnIndexCopies {
     /// Returns the entries of `file`, the index of the segment at `base`, whose markers are below `end`.
     pub fn trim(&mut self, base: Offset, file: &[u8], end: Option<Offset>) -> Vec<u8> {
         let end = end.unwrap_or(Offset::MAX);
-        let entries = file.chunks_exact(Aborted::BYTES).map_while(Aborted::decode);
+        let entries = file.chunks_exact(AbortedTxn::BYTES).map_while(AbortedTxn::decode);
         let mut kept = Vec::with_capacity(file.len());
         entries.take_while(|entry| entry.last_offset < end).for_each(|entry| entry.encode(&mut kept));
-        let count = u64::try_from(kept.len() / Aborted::BYTES).unwrap_or(u64::MAX);
+        let count = u64::try_from(kept.len() / AbortedTxn::BYTES).unwrap_or(u64::MAX);
         // A damaged index keeps the checksum that it fails, so that the copy fails it too.
         let is_damaged = |counted: &&Counted| {
-            let length = usize::try_from(counted.entries).unwrap_or(usize::MAX).saturating_mul(Aborted::BYTES);
+            let length = usize::try_from(counted.entries).unwrap_or(usize::MAX).saturating_mul(AbortedTxn::BYTES);
             counted.sum.zip(file.get(..length)).is_some_and(|(sum, entries)| sum != crc32c::crc32c(entries))
         };
         let fresh = Counted { entries: count, sum: Some(crc32c::crc32c(&kept)) };

@@ -1,7 +1,7 @@
 //! Tells a write that a kill interrupted from a damaged batch.
 
-use oncelog_engine::batch::{HEADER_BYTES, Header};
-use oncelog_engine::log::scan::{Expected, check_header};
+use oncelog_engine::batch::{BatchHeader, HEADER_BYTES};
+use oncelog_engine::log::scan::{ExpectedBatch, check_header};
 
 use crate::StoreError;
 use crate::log::segment::WALK_BYTES;
@@ -13,10 +13,10 @@ const SUMMED_FROM: u64 = 21;
 const OFFSET_BYTES: usize = 8;
 
 /// Whether the bytes from `pos` on are the front of a batch that continues the log. A kill can leave nothing else.
-pub(super) fn is_unfinished(window: &mut Window, pos: u64, expected: Expected) -> Result<bool, StoreError> {
+pub(super) fn is_unfinished(window: &mut Window, pos: u64, expected: ExpectedBatch) -> Result<bool, StoreError> {
     let left = window.end().saturating_sub(pos);
     let header = match window.view(pos, HEADER_BYTES)? {
-        Peeked::Bytes(bytes) => Header::read(bytes),
+        Peeked::Bytes(bytes) => BatchHeader::read(bytes),
         Peeked::Short | Peeked::WouldBlock => None,
     };
     let Some(header) = header else { return Ok(left < as_u64(HEADER_BYTES)) };
@@ -26,7 +26,7 @@ pub(super) fn is_unfinished(window: &mut Window, pos: u64, expected: Expected) -
 
 /// Whether the batch is complete and only its length, which no checksum covers, is wrong. Its checksum then matches at
 /// a place where the next batch begins or the file ends.
-fn ends_earlier(window: &mut Window, pos: u64, header: &Header) -> Result<bool, StoreError> {
+fn ends_earlier(window: &mut Window, pos: u64, header: &BatchHeader) -> Result<bool, StoreError> {
     let next = header.next_offset().to_be_bytes();
     let mut from = pos.saturating_add(SUMMED_FROM);
     let mut sum = 0;

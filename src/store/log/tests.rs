@@ -19,11 +19,11 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use oncelog_engine::batch::CodecBudget;
-use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
-use oncelog_engine::batch::{Header, marker};
+use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::{BatchHeader, marker};
 use oncelog_engine::dice::{Dice, one_seed, seeds};
 use oncelog_engine::log::Incarnations;
-use oncelog_engine::partition::{Aborted, Partition};
+use oncelog_engine::partition::{AbortedTxn, PartitionState};
 use oncelog_engine::{Now, Outcome, Producer, SortedMap, TopicId};
 
 use super::*;
@@ -44,21 +44,21 @@ const SETTINGS: SegmentSettings = SegmentSettings {
     segment_ms: i64::MAX,
 };
 
-/// Adapts a partition's state to [`Replay`].
-struct State(Partition);
+/// Adapts a partition's state to [`LogVisitor`].
+struct State(PartitionState);
 
 impl State {
     fn new() -> Self {
-        Self(Partition::new(0, 0))
+        Self(PartitionState::new(0, 0))
     }
 }
 
-impl Replay for State {
+impl LogVisitor for State {
     fn snapshot(&mut self, bytes: &[u8]) -> bool {
         self.0.restore(bytes, Now::default()).is_ok()
     }
 
-    fn batch(&mut self, header: &Header, control: Option<&[u8]>) -> Option<Aborted> {
+    fn batch(&mut self, header: &BatchHeader, control: Option<&[u8]>) -> Option<AbortedTxn> {
         self.0.replay(header, control, Now::default())
     }
 }
@@ -69,7 +69,7 @@ struct Rig {
     state: State,
     /// All appended batches.
     batches: Vec<Vec<u8>>,
-    aborted: Vec<Aborted>,
+    aborted: Vec<AbortedTxn>,
     point: Option<RecoveryPoint>,
     /// The leader epoch of new batches.
     epoch: i32,
@@ -97,7 +97,7 @@ impl Rig {
 
     /// Builds the next batch, with `records` records of `value_bytes` each and consecutive timestamps from `at_ms`.
     fn data(&mut self, records: i32, value_bytes: usize, at_ms: i64, producer: Option<i64>) -> Vec<u8> {
-        let entry = |at| Entry { delta_ms: at, value: Some(vec![b'v'; value_bytes]), ..Entry::default() };
+        let entry = |at| SampleRecord { delta_ms: at, value: Some(vec![b'v'; value_bytes]), ..SampleRecord::default() };
         let payload = encode(&(0..i64::from(records)).map(entry).collect::<Vec<_>>());
         let mut front = header(records);
         front.base_offset = self.log.next_offset();
@@ -117,18 +117,18 @@ impl Rig {
 
     fn end(&self, producer: i64, outcome: Outcome) -> Vec<u8> {
         let producer = Producer { id: producer, epoch: 0 };
-        let marker = marker::Marker { producer, outcome, coordinator_epoch: 1 };
+        let marker = marker::TxnMarker { producer, outcome, coordinator_epoch: 1 };
         marker::write(&marker, self.log.next_offset(), self.epoch, 1000, false).to_vec()
     }
 
-    fn append(&mut self, bytes: Vec<u8>) -> Appended {
+    fn append(&mut self, bytes: Vec<u8>) -> AppendResult {
         let appended = self.log.append(std::slice::from_ref(&bytes), 0).unwrap();
         self.took(bytes);
         appended
     }
 
     fn took(&mut self, bytes: Vec<u8>) {
-        if let Some(aborted) = self.state.batch(&Header::read(&bytes).unwrap(), Some(&bytes)) {
+        if let Some(aborted) = self.state.batch(&BatchHeader::read(&bytes).unwrap(), Some(&bytes)) {
             self.log.record_aborted(aborted);
             self.aborted.push(aborted);
         }
@@ -158,11 +158,18 @@ impl Rig {
     fn reopened(&self, disk: &MemDisk, proven_end: Offset) -> Result<(Log, OpenReport, State), StoreError> {
         open(
             disk,
-            LogFacts { point: self.point, log_start: 0, clean: false, proven_end, tail: Tail::MayBeTorn, starts: &ANY },
+            LogFacts {
+                point: self.point,
+                log_start: 0,
+                clean: false,
+                proven_end,
+                tail: CrashTail::MayBeTorn,
+                starts: &ANY,
+            },
         )
     }
 
-    fn close(self) -> (MemDisk, Vec<Vec<u8>>, Vec<Aborted>, RecoveryPoint) {
+    fn close(self) -> (MemDisk, Vec<Vec<u8>>, Vec<AbortedTxn>, RecoveryPoint) {
         let snapshot = self.state.0.snapshot();
         let point = self.log.close(&snapshot).unwrap();
         (self.disk, self.batches, self.aborted, point)
@@ -170,7 +177,7 @@ impl Rig {
 }
 
 fn clean_facts(point: Option<RecoveryPoint>) -> LogFacts<'static> {
-    LogFacts { point, log_start: 0, clean: true, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY }
+    LogFacts { point, log_start: 0, clean: true, proven_end: 0, tail: CrashTail::MayBeTorn, starts: &ANY }
 }
 
 fn open(disk: &MemDisk, facts: LogFacts<'_>) -> Result<(Log, OpenReport, State), StoreError> {
@@ -198,7 +205,7 @@ fn read_all(reader: &LogReader, end: Offset) -> Vec<u8> {
 }
 
 /// Computes the expected aborted transactions by brute force.
-fn aborted_oracle(aborted: &[Aborted], from: Offset, upper: Offset) -> Vec<(i64, Offset)> {
+fn aborted_oracle(aborted: &[AbortedTxn], from: Offset, upper: Offset) -> Vec<(i64, Offset)> {
     let mut list: Vec<_> = aborted
         .iter()
         .filter(|entry| entry.last_offset >= from && entry.first_offset < upper)
@@ -211,7 +218,7 @@ fn aborted_oracle(aborted: &[Aborted], from: Offset, upper: Offset) -> Vec<(i64,
 /// Splits bytes into whole batches.
 fn split(mut bytes: &[u8]) -> Vec<Vec<u8>> {
     let mut batches = Vec::new();
-    while let Some(header) = Header::read(bytes) {
+    while let Some(header) = BatchHeader::read(bytes) {
         let (batch, rest) = bytes.split_at(header.size().unwrap());
         batches.push(batch.to_vec());
         bytes = rest;

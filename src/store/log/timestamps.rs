@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::{CodecBudget, Header, RecordsError};
+use oncelog_engine::batch::{BatchHeader, CodecBudget, RecordsError};
 use oncelog_engine::log::TimeEntry;
 use oncelog_engine::log::restore_gaps::RestoreGaps;
 use oncelog_engine::log::timestamps::first_at_or_after;
@@ -165,7 +165,7 @@ impl LogReader {
         let request = LogRead { from: offset, limit, max_bytes: 0, at_least_one: true, memory_bytes: 0, mode };
         Ok(match self.read(&request)? {
             ReadOutcome::TooLarge(header) => Some(header.leader_epoch),
-            ReadOutcome::Bytes { bytes, .. } => Header::read(&bytes).map(|header| header.leader_epoch),
+            ReadOutcome::Bytes { bytes, .. } => BatchHeader::read(&bytes).map(|header| header.leader_epoch),
             ReadOutcome::WouldBlock | ReadOutcome::Gone => None,
         })
     }
@@ -179,7 +179,7 @@ fn largest_with_record(
     offset: Offset,
     gaps: &RestoreGaps,
 ) -> Result<Option<i64>, StoreError> {
-    let is_readable = |header: Header| header.count > 0 && !gaps.contains(header.base_offset);
+    let is_readable = |header: BatchHeader| header.count > 0 && !gaps.contains(header.base_offset);
     if segment.batch_with(offset, segment.bytes())?.is_some_and(is_readable) {
         return Ok(Some(timestamp));
     }
@@ -213,6 +213,6 @@ fn start_of_search(segment: &Segment, wanted: i64) -> Result<Offset, StoreError>
     };
     let offset = segment.base.saturating_add(i64::from(entry.relative_offset));
     let holder = segment.batch_with(offset, segment.bytes())?;
-    let confirms = |holder: &Header| holder.last_offset() == offset && holder.max_timestamp == entry.timestamp;
+    let confirms = |holder: &BatchHeader| holder.last_offset() == offset && holder.max_timestamp == entry.timestamp;
     Ok(holder.filter(confirms).map_or(segment.base, |holder| holder.base_offset))
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::log::incarnations::wall_ms_of;
 use oncelog_engine::log::loss::PeakRate;
 use oncelog_engine::log::{SegmentSpan, TimeEntry};
@@ -100,7 +100,7 @@ pub fn last_write(disk: &Arc<dyn Disk>, dir: &Path) -> Result<LastWrite, StoreEr
         pos => pos?,
     };
     let mut window = segment.window(span.bytes, WALK_BYTES)?;
-    let mut last: Option<Header> = None;
+    let mut last: Option<BatchHeader> = None;
     while let Walked::Batch(header, size) = window.walk(pos)? {
         // No checksum covers a base offset, so it counts only if it continues the log.
         let is_in_place = match last {

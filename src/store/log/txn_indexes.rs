@@ -7,9 +7,9 @@
 use std::io;
 use std::sync::Arc;
 
-use oncelog_engine::log::Entry;
+use oncelog_engine::log::IndexEntry;
 use oncelog_engine::log::segments::FileKind;
-use oncelog_engine::partition::{Aborted, Partition};
+use oncelog_engine::partition::{AbortedTxn, PartitionState};
 use oncelog_engine::{Now, Offset, SortedMap};
 
 use crate::StoreError;
@@ -17,7 +17,7 @@ use crate::disk::read_file;
 use crate::log::index_file::{IndexFile, Summed};
 use crate::log::open::LogFiles;
 use crate::log::recovery_point::replace;
-use crate::log::replay::{Replay, visit};
+use crate::log::replay::{LogVisitor, visit};
 use crate::log::segment::{LogDir, Segment, path_text};
 use crate::log::window::{Walked, as_u64};
 use crate::log::{FileState, Log, ReadMode, RecoveryPoint};
@@ -88,7 +88,7 @@ pub(super) fn counts_text(counts: impl IntoIterator<Item = (Offset, Counted)>) -
 fn stored_count(segment: &Segment) -> Result<u64, StoreError> {
     let path = segment.location.path(segment.base, FileKind::TransactionIndex);
     match segment.disk().size(&path) {
-        Ok(size) => Ok(size / as_u64(Aborted::BYTES)),
+        Ok(size) => Ok(size / as_u64(AbortedTxn::BYTES)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(0),
         Err(error) => Err(StoreError::from_read(&path_text(&path), &error)),
     }
@@ -150,8 +150,8 @@ fn is_plausible(segment: &Arc<Segment>, counted: Counted, end: Offset) -> Result
     let mut is_unchanged = true;
     // On a disk with checksums, a counted entry cannot belong to another version of its segment.
     let first_suspect = counted.entries + u64::from(segment.disk().is_replicated());
-    let file = IndexFile::<Aborted>::unread(segment.location.path(segment.base, FileKind::TransactionIndex));
-    let read = file.each_after(segment.disk(), &|_| false, ReadMode::Block, &mut |entry: Aborted| {
+    let file = IndexFile::<AbortedTxn>::unread(segment.location.path(segment.base, FileKind::TransactionIndex));
+    let read = file.each_after(segment.disk(), &|_| false, ReadMode::Block, &mut |entry: AbortedTxn| {
         summed.add(entry);
         if summed.count == counted.entries {
             is_unchanged = counted.sum.is_none_or(|sum| sum == summed.sum());
@@ -177,7 +177,7 @@ fn is_plausible(segment: &Arc<Segment>, counted: Counted, end: Offset) -> Result
 
 /// Whether the log has the entry's marker. A damaged segment does not count against the index, and a later read reports
 /// it.
-fn has_marker(segment: &Segment, entry: &Aborted) -> Result<bool, StoreError> {
+fn has_marker(segment: &Segment, entry: &AbortedTxn) -> Result<bool, StoreError> {
     let mut pos = segment.start_for(entry.last_offset)?;
     let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
     loop {
@@ -196,7 +196,7 @@ fn has_marker(segment: &Segment, entry: &Aborted) -> Result<bool, StoreError> {
 /// Rebuilds all transaction indexes in memory from the log. Their files change only at the next recovery point.
 pub(super) fn rebuild(found: &LogFiles) -> Result<(), StoreError> {
     let first = found.segments.first().map_or(0, |segment| segment.base);
-    let mut collect = AbortCollector { engine: Partition::new(first, first), aborted: Vec::new() };
+    let mut collect = AbortCollector { engine: PartitionState::new(first, first), aborted: Vec::new() };
     for segment in &found.segments {
         let was_open = segment.is_open();
         visit(segment, first, &mut oncelog_engine::log::LeaderEpochs::default(), &mut collect)?;
@@ -209,16 +209,16 @@ pub(super) fn rebuild(found: &LogFiles) -> Result<(), StoreError> {
 
 /// Collects the aborted transactions during a replay of the log.
 struct AbortCollector {
-    engine: Partition,
-    aborted: Vec<Aborted>,
+    engine: PartitionState,
+    aborted: Vec<AbortedTxn>,
 }
 
-impl Replay for AbortCollector {
+impl LogVisitor for AbortCollector {
     fn snapshot(&mut self, _: &[u8]) -> bool {
         false
     }
 
-    fn batch(&mut self, header: &oncelog_engine::batch::Header, control: Option<&[u8]>) -> Option<Aborted> {
+    fn batch(&mut self, header: &oncelog_engine::batch::BatchHeader, control: Option<&[u8]>) -> Option<AbortedTxn> {
         let aborted = self.engine.replay(header, control, Now::default());
         self.aborted.extend(aborted);
         None

@@ -6,12 +6,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog_engine::batch::Header;
-use oncelog_engine::compaction::Progress;
-use oncelog_engine::log::scan::{Expected, Flaw, Tail};
+use oncelog_engine::batch::BatchHeader;
+use oncelog_engine::compaction::CompactionProgress;
+use oncelog_engine::log::scan::{BatchFlaw, CrashTail, ExpectedBatch};
 use oncelog_engine::log::segments::{FileKind, parse_file_name};
-use oncelog_engine::log::{Entry, LeaderEpochs, OffsetEntry, TimeEntry};
-use oncelog_engine::partition::{Aborted, OpenTransaction, Partition};
+use oncelog_engine::log::{IndexEntry, LeaderEpochs, OffsetEntry, TimeEntry};
+use oncelog_engine::partition::{AbortedTxn, OpenTransaction, PartitionState};
 use oncelog_engine::{Now, Offset};
 
 use crate::StoreError;
@@ -49,7 +49,7 @@ pub enum FindingKind {
 
 /// A problem or remark that concerns one file or directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Finding {
+pub struct FileFinding {
     pub kind: FindingKind,
     /// The path relative to the data directory.
     pub path: PathBuf,
@@ -58,7 +58,7 @@ pub struct Finding {
     pub what: String,
 }
 
-impl Finding {
+impl FileFinding {
     pub fn damage(path: PathBuf, byte: Option<u64>, what: impl Into<String>) -> Self {
         Self { kind: FindingKind::Damage, path, byte, what: what.into() }
     }
@@ -68,7 +68,7 @@ impl Finding {
     }
 }
 
-impl fmt::Display for Finding {
+impl fmt::Display for FileFinding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.byte {
             Some(byte) => write!(f, "{} at byte {byte}: {}", self.path.display(), self.what),
@@ -88,7 +88,7 @@ pub struct VerifiedLog {
     pub end: Offset,
     /// The transactions that have no marker.
     pub open: Vec<OpenTransaction>,
-    pub findings: Vec<Finding>,
+    pub findings: Vec<FileFinding>,
 }
 
 /// Verifies the log in `dir` and passes the size of each batch to `progress`. Invalid data is a finding, and only a
@@ -115,8 +115,8 @@ pub fn verify(
     let mut walk = LogVerifier {
         location,
         facts,
-        engine: Partition::new(first, first),
-        expected: Expected { next_offset: first, leader_epoch: 0 },
+        engine: PartitionState::new(first, first),
+        expected: ExpectedBatch { next_offset: first, leader_epoch: 0 },
         epochs: LeaderEpochs::default(),
         found: VerifiedLog { end: first, ..VerifiedLog::default() },
         knows_epochs: true,
@@ -133,13 +133,13 @@ pub fn verify(
     walk.check_side_files(&names, &bases)?;
     for base in superseded {
         let what = "was merged into an earlier segment by compaction, and the next start removes it";
-        walk.found.findings.push(Finding::unfinished(walk.location.path(base, FileKind::Log), None, what));
+        walk.found.findings.push(FileFinding::unfinished(walk.location.path(base, FileKind::Log), None, what));
     }
     for offset in of(FileKind::Snapshot) {
         let bytes = read_snapshot(&walk.location, offset)?;
-        if let Err(invalid) = Partition::new(0, 0).restore(&bytes, Now::default()) {
+        if let Err(invalid) = PartitionState::new(0, 0).restore(&bytes, Now::default()) {
             let path = walk.location.path(offset, FileKind::Snapshot);
-            walk.found.findings.push(Finding::damage(path, None, invalid.to_string()));
+            walk.found.findings.push(FileFinding::damage(path, None, invalid.to_string()));
         }
     }
     walk.found.open = walk.engine.open_transactions().collect();
@@ -149,8 +149,8 @@ pub fn verify(
 struct LogVerifier<'a> {
     location: LogDir,
     facts: &'a LogFacts<'a>,
-    engine: Partition,
-    expected: Expected,
+    engine: PartitionState,
+    expected: ExpectedBatch,
     epochs: LeaderEpochs,
     found: VerifiedLog,
     /// Whether all leader epochs so far are known. Only the first unknown one is reported.
@@ -176,7 +176,7 @@ enum TailState {
 
 impl LogVerifier<'_> {
     fn damage(&mut self, path: PathBuf, byte: Option<u64>, what: impl Into<String>) {
-        self.found.findings.push(Finding::damage(path, byte, what));
+        self.found.findings.push(FileFinding::damage(path, byte, what));
     }
 
     fn check_start(&mut self, bases: &[Offset]) -> Result<(), StoreError> {
@@ -235,12 +235,14 @@ impl LogVerifier<'_> {
     fn check_side_files(&mut self, names: &[String], bases: &[Offset]) -> Result<(), StoreError> {
         let disk = Arc::clone(&self.location.disk);
         let path = self.location.dir.join(PROGRESS_FILE);
-        if names.iter().any(|name| name == PROGRESS_FILE) && Progress::from_text(&read_text(&*disk, &path)?).is_none() {
+        if names.iter().any(|name| name == PROGRESS_FILE)
+            && CompactionProgress::from_text(&read_text(&*disk, &path)?).is_none()
+        {
             self.damage(path, None, "the checksum is wrong");
         }
         for (base, counted) in read_counts(&self.location)?.into_iter().filter(|(base, _)| bases.contains(base)) {
             let path = self.location.path(base, FileKind::TransactionIndex);
-            let length = counted.entries.saturating_mul(as_u64(Aborted::BYTES));
+            let length = counted.entries.saturating_mul(as_u64(AbortedTxn::BYTES));
             let entries = match read_file(&*disk, &path, length) {
                 // Missing entries are found by their markers.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
@@ -264,8 +266,8 @@ impl LogVerifier<'_> {
     }
 
     /// Compares a batch with `leader-epoch-checkpoint`, which lacks the epochs that began after the recovery point.
-    fn check_epoch(&mut self, path: &Path, pos: u64, header: &Header) {
-        let Header { base_offset, leader_epoch, .. } = *header;
+    fn check_epoch(&mut self, path: &Path, pos: u64, header: &BatchHeader) {
+        let BatchHeader { base_offset, leader_epoch, .. } = *header;
         if self.knows_epochs && leader_epoch != 0 && !self.facts.starts.contains(leader_epoch) {
             self.knows_epochs = false;
             let what = format!(
@@ -313,7 +315,7 @@ impl LogVerifier<'_> {
         let mut batches = 0_u64;
         while pos < size {
             let expected = match gaps.base_offset(pos, self.expected.next_offset) {
-                Some(next_offset) => Expected { next_offset, ..self.expected },
+                Some(next_offset) => ExpectedBatch { next_offset, ..self.expected },
                 None => self.expected.across_gap(window.walk(pos)?.base_offset(), self.gaps_end),
             };
             let (header, length) = match verify_batch(&mut window, pos, Some(expected))? {
@@ -345,7 +347,7 @@ impl LogVerifier<'_> {
         window: &mut Window,
         pos: u64,
         length: usize,
-        header: &Header,
+        header: &BatchHeader,
         indexes: Option<&mut IndexCursors>,
     ) -> Result<(), StoreError> {
         let control = match header.is_control().then(|| window.view(pos, length)).transpose()? {
@@ -363,7 +365,7 @@ impl LogVerifier<'_> {
         }
         self.check_epoch(window.path(), pos, header);
         self.epochs.record(header.leader_epoch, header.base_offset);
-        self.expected = Expected::after(header);
+        self.expected = ExpectedBatch::after(header);
         self.found.end = self.expected.next_offset;
         if !header.is_control() {
             self.found.records = self.found.records.saturating_add(u64::try_from(header.count).unwrap_or(0));
@@ -378,7 +380,7 @@ impl LogVerifier<'_> {
         base: Offset,
         end: Option<Offset>,
         pos: u64,
-        flaw: Flaw,
+        flaw: BatchFlaw,
     ) -> Result<Option<u64>, StoreError> {
         let next = next_valid_batch(window, pos, self.expected.next_offset)?;
         let synced = self.facts.point.filter(|point| point.active_base == base).map_or(0, |point| point.synced_pos);
@@ -389,14 +391,14 @@ impl LogVerifier<'_> {
             && pos >= synced
             && self.found.end >= self.facts.proven_end
             && match self.facts.tail {
-                Tail::MayBeTorn => next.is_none(),
-                Tail::AsWritten => is_unfinished(window, pos, self.expected)?,
+                CrashTail::MayBeTorn => next.is_none(),
+                CrashTail::AsWritten => is_unfinished(window, pos, self.expected)?,
             }
         {
             let what = format!(
                 "the last {left} bytes are an incomplete batch from an unfinished write; the next start removes them"
             );
-            self.found.findings.push(Finding::unfinished(path, Some(pos), what));
+            self.found.findings.push(FileFinding::unfinished(path, Some(pos), what));
             return Ok(None);
         }
         let to = next.unwrap_or(window.end()).saturating_sub(pos);
@@ -405,7 +407,7 @@ impl LogVerifier<'_> {
         if let Some(next) = next
             && let Ok((header, _)) = verify_batch(window, next, None)?
         {
-            self.expected = Expected { next_offset: header.base_offset, leader_epoch: header.leader_epoch };
+            self.expected = ExpectedBatch { next_offset: header.base_offset, leader_epoch: header.leader_epoch };
             end = Some(header.base_offset);
         }
         let offsets = match end.filter(|end| *end > first) {
@@ -417,12 +419,12 @@ impl LogVerifier<'_> {
     }
 }
 
-fn describe_flaw(flaw: Flaw) -> &'static str {
+fn describe_flaw(flaw: BatchFlaw) -> &'static str {
     match flaw {
-        Flaw::ShortHeader | Flaw::ShortBatch => "the file ends within a batch",
-        Flaw::BadLength | Flaw::BadMagic | Flaw::BadCount => "no batch begins here",
-        Flaw::WrongOffset => "the batch does not continue the offsets before it",
-        Flaw::FallingEpoch | Flaw::LoneEpoch => "the batch has a lower leader epoch than those before it",
-        Flaw::BadChecksum => "the checksum of the batch is wrong",
+        BatchFlaw::ShortHeader | BatchFlaw::ShortBatch => "the file ends within a batch",
+        BatchFlaw::BadLength | BatchFlaw::BadMagic | BatchFlaw::BadCount => "no batch begins here",
+        BatchFlaw::WrongOffset => "the batch does not continue the offsets before it",
+        BatchFlaw::FallingEpoch | BatchFlaw::LoneEpoch => "the batch has a lower leader epoch than those before it",
+        BatchFlaw::BadChecksum => "the checksum of the batch is wrong",
     }
 }

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::{CHECKSUMMED_FROM, HEADER_BYTES, Header};
-use oncelog_engine::log::scan::{Flaw, check_shape};
+use oncelog_engine::batch::{BatchHeader, CHECKSUMMED_FROM, HEADER_BYTES};
+use oncelog_engine::log::scan::{BatchFlaw, check_shape};
 
 use crate::StoreError;
 use crate::disk::File;
@@ -40,12 +40,12 @@ pub(super) enum Peeked<'a> {
 /// The result of reading a batch header.
 pub(super) enum Walked {
     /// The batch's header and size. The checksum is not verified.
-    Batch(Header, usize),
+    Batch(BatchHeader, usize),
     /// The position is at or after the end.
     End,
     /// The header is not in the page cache.
     WouldBlock,
-    Flawed(Flaw),
+    Flawed(BatchFlaw),
 }
 
 impl Walked {
@@ -105,9 +105,9 @@ impl Window {
         let left = self.end - pos;
         Ok(match self.view(pos, HEADER_BYTES)? {
             Peeked::WouldBlock => Walked::WouldBlock,
-            Peeked::Short => Walked::Flawed(Flaw::ShortHeader),
-            Peeked::Bytes(bytes) => match Header::read(bytes) {
-                None => Walked::Flawed(Flaw::ShortHeader),
+            Peeked::Short => Walked::Flawed(BatchFlaw::ShortHeader),
+            Peeked::Bytes(bytes) => match BatchHeader::read(bytes) {
+                None => Walked::Flawed(BatchFlaw::ShortHeader),
                 Some(header) => match check_shape(&header, left) {
                     Ok(size) => Walked::Batch(header, size),
                     Err(flaw) => Walked::Flawed(flaw),
@@ -117,7 +117,7 @@ impl Window {
     }
 
     /// Verifies the checksum of the batch at `pos` piece by piece, because a damaged length can be huge.
-    pub(super) fn verify(&mut self, pos: u64, header: &Header, size: usize) -> Result<Lookup<()>, StoreError> {
+    pub(super) fn verify(&mut self, pos: u64, header: &BatchHeader, size: usize) -> Result<Lookup<()>, StoreError> {
         let end = pos.saturating_add(as_u64(size));
         let mut at = pos.saturating_add(as_u64(CHECKSUMMED_FROM));
         let mut sum = 0_u32;
@@ -127,15 +127,15 @@ impl Window {
             let len = len.min(self.capacity.max(MIN_PIECE_BYTES));
             match self.view(at, len)? {
                 Peeked::Bytes(piece) => sum = crc32c::crc32c_append(sum, piece),
-                Peeked::Short => return Err(self.flawed(pos, header, Flaw::ShortBatch)),
+                Peeked::Short => return Err(self.flawed(pos, header, BatchFlaw::ShortBatch)),
                 Peeked::WouldBlock => return Ok(Lookup::WouldBlock),
             }
             at = at.saturating_add(as_u64(len));
         }
-        if sum == header.crc { Ok(Lookup::Found(())) } else { Err(self.flawed(pos, header, Flaw::BadChecksum)) }
+        if sum == header.crc { Ok(Lookup::Found(())) } else { Err(self.flawed(pos, header, BatchFlaw::BadChecksum)) }
     }
 
-    fn flawed(&self, pos: u64, header: &Header, flaw: Flaw) -> StoreError {
+    fn flawed(&self, pos: u64, header: &BatchHeader, flaw: BatchFlaw) -> StoreError {
         let path = self.path.display();
         let offset = header.base_offset;
         StoreError::damaged(format!("{path} at byte {pos}: {flaw:?} in the batch at offset {offset}"))

@@ -9,7 +9,7 @@ use super::PowerCut;
 
 /// Counts the changes to a disk and fails at a chosen one. Clones share the count.
 #[derive(Debug, Clone, Default)]
-pub struct Power(Arc<Mutex<PowerState>>);
+pub struct PowerSwitch(Arc<Mutex<PowerState>>);
 
 #[derive(Debug, Default)]
 struct PowerState {
@@ -17,7 +17,7 @@ struct PowerState {
     off_at: Option<u64>,
 }
 
-impl Power {
+impl PowerSwitch {
     /// The number of changes so far.
     pub fn spent(&self) -> u64 {
         self.0.lock().spent

@@ -2,7 +2,7 @@ use oncelog_engine::dice::seeds;
 
 use super::*;
 use crate::disk::replace_file;
-use crate::faults::{DiskFault, Rule};
+use crate::faults::{DiskFault, DiskFaultRule};
 
 fn path(name: &str) -> &Path {
     Path::new(name)
@@ -49,7 +49,7 @@ fn a_failed_sync_leaves_lost_data_in_the_cache() {
     let disk = MemDisk::default();
     let file = made(&disk);
     write(&file, &[2; 512], 0);
-    disk.faults().add(Rule::once(Operation::Sync, "a", DiskFault::NoSpace));
+    disk.faults().add(DiskFaultRule::once(Operation::Sync, "a", DiskFault::NoSpace));
     assert!(file.sync_data().is_err());
     file.sync_data().unwrap();
     assert_eq!(disk.content(path("a")).unwrap()[0], 2, "reads back as written");
@@ -64,7 +64,7 @@ fn a_replaced_file_is_old_or_new() {
     for seed in seeds(100) {
         let disk = MemDisk::default();
         replace_file(&disk, path("a"), b"old").unwrap();
-        disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
+        disk.faults().add(DiskFaultRule { after: 1, ..DiskFaultRule::once(Operation::Sync, "", DiskFault::Io) });
         replace_file(&disk, path("a"), b"newer").unwrap_err();
         let content = disk.crash(PowerCut::Seed(seed)).content(path("a")).unwrap();
         assert!(content == b"old" || content == b"newer", "seed {seed}");
@@ -89,7 +89,7 @@ fn names_move_with_their_directory() {
 fn a_short_write_leaves_its_front() {
     let disk = MemDisk::default();
     let file = disk.create(path("a")).unwrap();
-    disk.faults().add(Rule::once(Operation::Write, "a", DiskFault::Short(3)));
+    disk.faults().add(DiskFaultRule::once(Operation::Write, "a", DiskFault::Short(3)));
     let error = file.write_at(&[IoSlice::new(b"ab"), IoSlice::new(b"cd")], 0).unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::StorageFull);
     assert_eq!(disk.content(path("a")).unwrap(), b"abc");

@@ -12,13 +12,13 @@ use oncelog_engine::access::{
     Acl, Operation, PatternType, Permission, ResourceType, SaltSecret, ScramCredential, ScramMechanism,
 };
 use oncelog_engine::coordinator::recover::LoadedRows;
-use oncelog_engine::fields::Writer;
+use oncelog_engine::fields::RowWriter;
 
 use super::load::Tables;
 use super::redo::{Statement, add};
 use super::sql_error;
 use crate::StoreError;
-use crate::disk::{Disk, Outsiders};
+use crate::disk::{Disk, ExcludedOutsiders};
 
 pub(super) const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS acl (resource_type INTEGER, pattern INTEGER, name TEXT, principal TEXT, host TEXT,
@@ -30,7 +30,7 @@ pub(super) const TABLES: &str = "
 
 /// SQLite creates its files with the mode 0644, as earlier releases did with the lock. Every other file is closed from
 /// its creation. Some volumes have no file modes, or belong to another user, so a failure is only a warning.
-pub(super) fn make_private(disk: &dyn Disk, files: &[&str], outsiders: Outsiders) {
+pub(super) fn make_private(disk: &dyn Disk, files: &[&str], outsiders: ExcludedOutsiders) {
     for file in files {
         if let Err(error) = disk.make_private(Path::new(file), outsiders)
             && error.kind() != std::io::ErrorKind::NotFound
@@ -40,7 +40,7 @@ pub(super) fn make_private(disk: &dyn Disk, files: &[&str], outsiders: Outsiders
     }
 }
 
-pub(super) fn encode_acl(out: &mut Writer, statement: Statement, acl: &Acl) {
+pub(super) fn encode_acl(out: &mut RowWriter, statement: Statement, acl: &Acl) {
     let Acl { resource_type, pattern, name, principal, host, operation, permission } = acl;
     let [resource_type, pattern, operation, permission] =
         [resource_type.code(), pattern.code(), operation.code(), permission.code()].map(|code| Integer(code.into()));
@@ -49,7 +49,7 @@ pub(super) fn encode_acl(out: &mut Writer, statement: Statement, acl: &Acl) {
 }
 
 pub(super) fn encode_credential(
-    out: &mut Writer,
+    out: &mut RowWriter,
     user: &str,
     mechanism: ScramMechanism,
     row: Option<&ScramCredential>,

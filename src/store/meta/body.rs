@@ -6,14 +6,14 @@ use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient, TxnClient};
 use oncelog_engine::coordinator::history::HistoryRow;
 use oncelog_engine::coordinator::offsets::StoredOffset;
-use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::fields::{RowReader, RowWriter};
 use oncelog_engine::group::GroupOverrides;
-use oncelog_engine::group::share::{Cause, DeadRun, Fate, GivenUp, PendingBatch, WindowRow};
+use oncelog_engine::group::share::{DeadRun, GiveUpCause, GiveUpFate, GivenUp, PendingBatch, WindowRow};
 use oncelog_engine::history::WaitingRow;
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
-use oncelog_engine::txn::lost::{AbortedBy, AbortedOffset, Stage, TxnRecords, UnfinishedTxn};
+use oncelog_engine::txn::lost::{AbortedBy, AbortedOffset, LostStage, TxnRecords, UnfinishedTxn};
 use oncelog_engine::txn::{
-    ConsumerOffset, EarlierCommit, LaterCommit, Ongoing, Overtaken, StagedOffset, Txn, TxnState,
+    ConsumerOffset, EarlierCommit, LaterCommit, OngoingTxn, OvertakenOffset, StagedOffset, TxnMetadata, TxnState,
 };
 use oncelog_engine::{GroupId, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 
@@ -42,7 +42,7 @@ fn outcome(byte: u8) -> Option<Outcome> {
 
 /// Encodes a share group's progress in a partition. A run that is done has -1 deliveries.
 pub(super) fn window_bytes(window: &WindowRow) -> Vec<u8> {
-    let mut out = Writer::versioned(WINDOW);
+    let mut out = RowWriter::versioned(WINDOW);
     out.i64(window.at_wall_ms).i64(window.end).count(window.runs.len());
     for (first, deliveries) in &window.runs {
         out.i64(*first).i16(deliveries.unwrap_or(-1));
@@ -55,28 +55,28 @@ pub(super) fn window_bytes(window: &WindowRow) -> Vec<u8> {
     out.finish()
 }
 
-fn put_dead_runs<'a>(out: &mut Writer, runs: impl ExactSizeIterator<Item = &'a DeadRun>) {
+fn put_dead_runs<'a>(out: &mut RowWriter, runs: impl ExactSizeIterator<Item = &'a DeadRun>) {
     out.count(runs.len());
     for DeadRun { offsets, deliveries, cause } in runs {
-        out.i64(offsets.start).i64(offsets.end).i16(*deliveries).u8(u8::from(*cause == Cause::Exhausted));
+        out.i64(offsets.start).i64(offsets.end).i16(*deliveries).u8(u8::from(*cause == GiveUpCause::Exhausted));
     }
 }
 
-fn dead_runs(from: &mut Reader<'_>) -> Option<Vec<DeadRun>> {
+fn dead_runs(from: &mut RowReader<'_>) -> Option<Vec<DeadRun>> {
     let runs = (0..from.count()?).map(|_| {
         let offsets = from.i64()?..from.i64()?;
         let deliveries = from.i16()?;
-        let cause = *[Cause::Rejected, Cause::Exhausted].get(usize::from(from.u8()?))?;
+        let cause = *[GiveUpCause::Rejected, GiveUpCause::Exhausted].get(usize::from(from.u8()?))?;
         (0 <= offsets.start && !offsets.is_empty()).then_some(DeadRun { offsets, deliveries, cause })
     });
     runs.collect()
 }
 
-fn put_given_up(out: &mut Writer, GivenUp { lettered, dropped, latest, pending_batch }: &GivenUp) {
+fn put_given_up(out: &mut RowWriter, GivenUp { lettered, dropped, latest, pending_batch }: &GivenUp) {
     out.i64(*lettered).i64(*dropped);
     put_dead_runs(out, latest.iter().map(|(run, _)| run));
     for (_, fate) in latest {
-        out.u8(u8::from(*fate == Fate::Dropped));
+        out.u8(u8::from(*fate == GiveUpFate::Dropped));
     }
     out.u8(u8::from(pending_batch.is_some()));
     if let Some(PendingBatch { to, producer, runs }) = pending_batch {
@@ -85,11 +85,11 @@ fn put_given_up(out: &mut Writer, GivenUp { lettered, dropped, latest, pending_b
     }
 }
 
-fn given_up(from: &mut Reader<'_>) -> Option<GivenUp> {
+fn given_up(from: &mut RowReader<'_>) -> Option<GivenUp> {
     let lettered = from.i64()?;
     let dropped = from.i64()?;
     let runs = dead_runs(from)?;
-    let with_fate = |run| Some((run, *[Fate::Lettered, Fate::Dropped].get(usize::from(from.u8()?))?));
+    let with_fate = |run| Some((run, *[GiveUpFate::Lettered, GiveUpFate::Dropped].get(usize::from(from.u8()?))?));
     let latest = runs.into_iter().map(with_fate).collect::<Option<_>>()?;
     let mut pending_batch = None;
     if from.u8()? == 1 {
@@ -101,7 +101,7 @@ fn given_up(from: &mut Reader<'_>) -> Option<GivenUp> {
 }
 
 pub(super) fn window(body: &[u8]) -> Option<WindowRow> {
-    let mut from = Reader::versioned(body, WINDOW)?;
+    let mut from = RowReader::versioned(body, WINDOW)?;
     let at_wall_ms = from.i64()?;
     let end = from.i64()?;
     let count = from.count()?;
@@ -114,7 +114,7 @@ pub(super) fn window(body: &[u8]) -> Option<WindowRow> {
 }
 
 pub(super) fn group_configs_bytes(configs: &GroupOverrides) -> Vec<u8> {
-    let mut out = Writer::versioned(GROUP_CONFIGS);
+    let mut out = RowWriter::versioned(GROUP_CONFIGS);
     out.count(configs.configs().len());
     for (key, value) in configs.configs() {
         out.text(key).text(value);
@@ -123,7 +123,7 @@ pub(super) fn group_configs_bytes(configs: &GroupOverrides) -> Vec<u8> {
 }
 
 pub(super) fn group_configs(body: &[u8]) -> Option<GroupOverrides> {
-    let mut from = Reader::versioned(body, GROUP_CONFIGS)?;
+    let mut from = RowReader::versioned(body, GROUP_CONFIGS)?;
     (0..from.count()?)
         .map(|_| Some((from.text()?.to_owned(), from.text()?.to_owned())))
         .collect::<Option<_>>()
@@ -131,7 +131,7 @@ pub(super) fn group_configs(body: &[u8]) -> Option<GroupOverrides> {
 }
 
 /// Encodes the state of a transactional id. Its staged offsets are separate rows.
-pub(super) fn put_txn(out: &mut Writer, txn: &Txn) {
+pub(super) fn put_txn(out: &mut RowWriter, txn: &TxnMetadata) {
     out.u8(TXN);
     out.i64(txn.producer.id).i16(txn.producer.epoch).i16(txn.last_epoch).i64(txn.previous_producer_id);
     out.i32(txn.timeout_ms).i64(txn.updated_wall_ms);
@@ -153,8 +153,8 @@ pub(super) fn put_txn(out: &mut Writer, txn: &Txn) {
     };
 }
 
-pub(super) fn txn(body: &[u8]) -> Option<Txn> {
-    let mut from = Reader::versioned(body, TXN)?;
+pub(super) fn txn(body: &[u8]) -> Option<TxnMetadata> {
+    let mut from = RowReader::versioned(body, TXN)?;
     let producer = Producer { id: from.i64()?, epoch: from.i16()? };
     let last_epoch = from.i16()?;
     let previous_producer_id = from.i64()?;
@@ -166,10 +166,10 @@ pub(super) fn txn(body: &[u8]) -> Option<Txn> {
         2 => TxnState::Ended { outcome: outcome(from.u8()?)?, started_wall_ms: from.i64()? },
         _ => return None,
     };
-    Some(Txn { producer, last_epoch, previous_producer_id, timeout_ms, state, updated_wall_ms })
+    Some(TxnMetadata { producer, last_epoch, previous_producer_id, timeout_ms, state, updated_wall_ms })
 }
 
-fn ongoing(from: &mut Reader<'_>) -> Option<Ongoing> {
+fn ongoing(from: &mut RowReader<'_>) -> Option<OngoingTxn> {
     let number = from.u64()?;
     let started_wall_ms = from.i64()?;
     let mut parts = SortedSet::new();
@@ -180,7 +180,7 @@ fn ongoing(from: &mut Reader<'_>) -> Option<Ongoing> {
     for _ in 0..from.count()? {
         groups.insert(GroupId::from(from.text()?));
     }
-    Some(Ongoing {
+    Some(OngoingTxn {
         number,
         parts: Arc::new(parts),
         groups: Arc::new(groups),
@@ -191,20 +191,20 @@ fn ongoing(from: &mut Reader<'_>) -> Option<Ongoing> {
     })
 }
 
-fn put_position(out: &mut Writer, position: &ConsumerOffset) {
+fn put_position(out: &mut RowWriter, position: &ConsumerOffset) {
     out.i64(position.offset).i32(position.leader_epoch).text(&position.metadata);
 }
 
-fn position(from: &mut Reader<'_>) -> Option<ConsumerOffset> {
+fn position(from: &mut RowReader<'_>) -> Option<ConsumerOffset> {
     Some(ConsumerOffset { offset: from.i64()?, leader_epoch: from.i32()?, metadata: from.text()?.to_owned() })
 }
 
-pub(super) fn put_staged(out: &mut Writer, staged: &StagedOffset) {
+pub(super) fn put_staged(out: &mut RowWriter, staged: &StagedOffset) {
     out.u8(STAGED);
     out.u64(staged.order);
     put_position(out, &staged.position);
     // These fields come last because release 0.7.0 stops reading after the position.
-    let Some(Overtaken { earlier, later }) = staged.overtaken.as_deref() else { return };
+    let Some(OvertakenOffset { earlier, later }) = staged.overtaken.as_deref() else { return };
     out.u8(u8::from(earlier.is_some()));
     if let Some(EarlierCommit { order, from }) = earlier {
         out.u64(*order).i64(*from);
@@ -216,7 +216,7 @@ pub(super) fn put_staged(out: &mut Writer, staged: &StagedOffset) {
 }
 
 pub(super) fn staged(body: &[u8]) -> Option<StagedOffset> {
-    let mut from = Reader::versioned(body, STAGED)?;
+    let mut from = RowReader::versioned(body, STAGED)?;
     let mut staged = StagedOffset::new(from.u64()?, position(&mut from)?);
     if !from.is_empty() {
         staged.overtaken = Some(Box::new(overtaken(&mut from)?));
@@ -224,8 +224,8 @@ pub(super) fn staged(body: &[u8]) -> Option<StagedOffset> {
     Some(staged)
 }
 
-fn overtaken(from: &mut Reader<'_>) -> Option<Overtaken> {
-    let mut overtaken = Overtaken::default();
+fn overtaken(from: &mut RowReader<'_>) -> Option<OvertakenOffset> {
+    let mut overtaken = OvertakenOffset::default();
     if from.u8()? == 1 {
         overtaken.earlier = Some(EarlierCommit { order: from.u64()?, from: from.i64()? });
     }
@@ -235,14 +235,14 @@ fn overtaken(from: &mut Reader<'_>) -> Option<Overtaken> {
     Some(overtaken)
 }
 
-pub(super) fn put_committed(out: &mut Writer, committed: &StoredOffset) {
+pub(super) fn put_committed(out: &mut RowWriter, committed: &StoredOffset) {
     out.u8(COMMITTED);
     out.u64(committed.order).i64(committed.at_wall_ms).i64(committed.expires_wall_ms.unwrap_or(-1));
     put_position(out, &committed.position);
 }
 
 pub(super) fn committed(body: &[u8]) -> Option<StoredOffset> {
-    let mut from = Reader::versioned(body, COMMITTED)?;
+    let mut from = RowReader::versioned(body, COMMITTED)?;
     let order = from.u64()?;
     let at_wall_ms = from.i64()?;
     let expires = from.i64()?;
@@ -256,7 +256,7 @@ pub(super) fn committed(body: &[u8]) -> Option<StoredOffset> {
     })
 }
 
-pub(super) fn put_pending_markers(out: &mut Writer, markers: &PendingMarkers) {
+pub(super) fn put_pending_markers(out: &mut RowWriter, markers: &PendingMarkers) {
     out.u8(PENDING_MARKERS);
     out.text(markers.id.as_str()).u64(markers.number).i64(markers.marker.id).i16(markers.marker.epoch);
     out.u8(outcome_byte(markers.outcome)).count(markers.parts.len());
@@ -267,7 +267,7 @@ pub(super) fn put_pending_markers(out: &mut Writer, markers: &PendingMarkers) {
     out.i64(markers.decided_wall_ms);
 }
 
-fn pending_markers(from: &mut Reader<'_>) -> Option<PendingMarkers> {
+fn pending_markers(from: &mut RowReader<'_>) -> Option<PendingMarkers> {
     let id = TransactionalId::from(from.text()?);
     let number = from.u64()?;
     let marker = Producer { id: from.i64()?, epoch: from.i16()? };
@@ -284,19 +284,19 @@ fn pending_markers(from: &mut Reader<'_>) -> Option<PendingMarkers> {
     Some(PendingMarkers { id, number, marker, outcome, parts, offsets: Vec::new(), since_mono_ms: 0, decided_wall_ms })
 }
 
-fn put_client(out: &mut Writer, client: &TxnClient) {
+fn put_client(out: &mut RowWriter, client: &TxnClient) {
     out.u8(u8::from(client.client_id.is_some())).text(client.client_id.as_deref().unwrap_or_default());
     out.text(&client.address);
 }
 
-fn named_client(from: &mut Reader<'_>) -> Option<TxnClient> {
+fn named_client(from: &mut RowReader<'_>) -> Option<TxnClient> {
     let has_name = from.u8()? == 1;
     let name = from.text()?;
     Some(TxnClient { client_id: has_name.then(|| name.to_owned()), address: from.text()?.to_owned(), user: None })
 }
 
 pub(super) fn client_bytes(last: &LastClient) -> Vec<u8> {
-    let mut out = Writer::versioned(CLIENT);
+    let mut out = RowWriter::versioned(CLIENT);
     put_client(&mut out, &last.client);
     out.i64(last.seen_wall_ms).u8(u8::from(last.owns_id)).u8(u8::from(last.takeover.is_some()));
     if let Some(takeover) = &last.takeover {
@@ -311,7 +311,7 @@ pub(super) fn client_bytes(last: &LastClient) -> Vec<u8> {
 }
 
 pub(super) fn client(body: &[u8]) -> Option<LastClient> {
-    let mut from = Reader::versioned(body, CLIENT)?;
+    let mut from = RowReader::versioned(body, CLIENT)?;
     let mut client = named_client(&mut from)?;
     let seen_wall_ms = from.i64()?;
     let owns_id = from.u8()? == 1;
@@ -338,13 +338,13 @@ pub(super) enum Owed {
 const HISTORY_ID: &str = "__transactions";
 
 /// Begins a row like a decision without markers. A release that does not know the row reads only that, and deletes it.
-fn put_no_markers(out: &mut Writer, id: &str, producer: Producer, wall_ms: i64) {
+fn put_no_markers(out: &mut RowWriter, id: &str, producer: Producer, wall_ms: i64) {
     out.u8(PENDING_MARKERS).text(id).u64(0).i64(producer.id).i16(producer.epoch);
     out.u8(outcome_byte(Outcome::Abort)).count(0).i64(wall_ms);
 }
 
 /// Entries are much alike, and SQLite writes a row's bytes three times before it is gone. So they are compressed.
-pub(super) fn put_history(out: &mut Writer, row: &HistoryRow) {
+pub(super) fn put_history(out: &mut RowWriter, row: &HistoryRow) {
     let nobody = Producer { id: -1, epoch: -1 };
     match row {
         HistoryRow::Waiting(record) => {
@@ -362,7 +362,7 @@ pub(super) fn put_history(out: &mut Writer, row: &HistoryRow) {
     }
 }
 
-fn history(from: &mut Reader<'_>, order: u64, wall_ms: i64) -> Option<HistoryRow> {
+fn history(from: &mut RowReader<'_>, order: u64, wall_ms: i64) -> Option<HistoryRow> {
     match from.u8()? {
         0 => {
             let incarnation = from.i32()?;
@@ -375,7 +375,7 @@ fn history(from: &mut Reader<'_>, order: u64, wall_ms: i64) -> Option<HistoryRow
     }
 }
 
-pub(super) fn put_unfinished(out: &mut Writer, txn: &UnfinishedTxn) {
+pub(super) fn put_unfinished(out: &mut RowWriter, txn: &UnfinishedTxn) {
     put_no_markers(out, "", txn.producer, txn.aborted_wall_ms);
     out.text(txn.id.as_str()).i64(txn.started_wall_ms).u8(u8::from(txn.has_offsets)).count(txn.parts.len());
     for (part, records) in &txn.parts {
@@ -385,11 +385,11 @@ pub(super) fn put_unfinished(out: &mut Writer, txn: &UnfinishedTxn) {
         };
     }
     match txn.stage {
-        Stage::Restored => out.u8(0),
-        Stage::Aborted(AbortedBy::Timeout) => out.u8(1),
-        Stage::Aborted(AbortedBy::Operator) => out.u8(4),
-        Stage::Lost { commit_wall_ms } => out.u8(2).i64(commit_wall_ms),
-        Stage::Replayed { commit_wall_ms, replayed_wall_ms } => out.u8(3).i64(commit_wall_ms).i64(replayed_wall_ms),
+        LostStage::Restored => out.u8(0),
+        LostStage::Aborted(AbortedBy::Timeout) => out.u8(1),
+        LostStage::Aborted(AbortedBy::Operator) => out.u8(4),
+        LostStage::Lost { commit_wall_ms } => out.u8(2).i64(commit_wall_ms),
+        LostStage::Replayed { commit_wall_ms, replayed_wall_ms } => out.u8(3).i64(commit_wall_ms).i64(replayed_wall_ms),
     };
     // This list comes last because release 0.3.0 stops reading after the stage.
     if !txn.offsets.is_empty() {
@@ -401,7 +401,7 @@ pub(super) fn put_unfinished(out: &mut Writer, txn: &UnfinishedTxn) {
 }
 
 pub(super) fn owed(number: u64, body: &[u8]) -> Option<Owed> {
-    let mut from = Reader::versioned(body, PENDING_MARKERS)?;
+    let mut from = RowReader::versioned(body, PENDING_MARKERS)?;
     let decision = pending_markers(&mut from)?;
     if decision.id.as_str() == HISTORY_ID && decision.parts.is_empty() {
         return history(&mut from, number, decision.decided_wall_ms).map(Owed::History);
@@ -420,11 +420,11 @@ pub(super) fn owed(number: u64, body: &[u8]) -> Option<Owed> {
         parts.push((part, if first < 0 { TxnRecords::Unknown } else { TxnRecords::Between { first, last } }));
     }
     let stage = match from.u8()? {
-        0 => Stage::Restored,
-        1 => Stage::Aborted(AbortedBy::Timeout),
-        2 => Stage::Lost { commit_wall_ms: from.i64()? },
-        3 => Stage::Replayed { commit_wall_ms: from.i64()?, replayed_wall_ms: from.i64()? },
-        4 => Stage::Aborted(AbortedBy::Operator),
+        0 => LostStage::Restored,
+        1 => LostStage::Aborted(AbortedBy::Timeout),
+        2 => LostStage::Lost { commit_wall_ms: from.i64()? },
+        3 => LostStage::Replayed { commit_wall_ms: from.i64()?, replayed_wall_ms: from.i64()? },
+        4 => LostStage::Aborted(AbortedBy::Operator),
         _ => return None,
     };
     let mut offsets = Vec::new();

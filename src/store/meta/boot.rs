@@ -6,19 +6,19 @@ use std::sync::Arc;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
-use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, RowKey, RowValue};
 use oncelog_engine::log::Incarnations;
-use oncelog_engine::log::incarnations::Range;
+use oncelog_engine::log::incarnations::IncarnationRange;
 
 use super::checksum::{Checksum, SCHEMA};
 use super::failure::write_error;
 use super::journal::BesideJournal;
 use super::recent;
 use super::redo::KnownRows;
-use super::{Erasure, Meta, RowFormat, WalFile, access, copied, schema, sql_error, truncate_wal};
+use super::{Erasure, MetaDb, RowFormat, WalFile, access, copied, schema, sql_error, truncate_wal};
 use crate::StoreError;
 use crate::cache::{Eviction, drop_cache, fill_cache, reads_same};
-use crate::disk::{Disk, Outsiders};
+use crate::disk::{Disk, ExcludedOutsiders};
 use crate::log::dirs_with_records;
 use crate::names::{LOCK, META, META_WAL, NEW_META, UNUSED};
 use crate::this_boot::BootNotes;
@@ -36,7 +36,7 @@ const SHARES: &str = "
 
 /// What startup learned from opening `meta.db`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Boot {
+pub struct BootFacts {
     /// This incarnation and the earlier ones. The incarnation is the leader epoch of the existing topics.
     pub starts: Incarnations,
     /// Whether the previous shutdown was clean.
@@ -65,9 +65,9 @@ pub enum CacheTrust {
     Assumed,
 }
 
-type Opened = (Connection, Boot, Checksum);
+type Opened = (Connection, BootFacts, Checksum);
 
-impl Meta {
+impl MetaDb {
     /// Opens or creates `meta.db` in `root`, which must be the directory of `disk`. It durably stores a new
     /// incarnation, derived from `wall_ms`, and marks the directory as in use. `fresh_cluster_id` is used only at the
     /// first startup.
@@ -79,7 +79,7 @@ impl Meta {
         root: &Path,
         fresh_cluster_id: &str,
         wall_ms: i64,
-    ) -> Result<(Self, Boot, WalFile), StoreError> {
+    ) -> Result<(Self, BootFacts, WalFile), StoreError> {
         let unfinished = Path::new(NEW_META);
         let unwritten = |error| StoreError::from_write(NEW_META, &error);
         if disk.exists(unfinished).map_err(unwritten)? {
@@ -89,7 +89,7 @@ impl Meta {
             true => create(&**disk, root, fresh_cluster_id, wall_ms)?,
             false => reopen(disk, root, fresh_cluster_id, wall_ms)?,
         };
-        access::make_private(&**disk, &[META, META_WAL, LOCK], Outsiders::Others);
+        access::make_private(&**disk, &[META, META_WAL, LOCK], ExcludedOutsiders::Others);
         db.execute_batch("PRAGMA synchronous = FULL;").map_err(|e| sql_error("configure", &e))?;
         copied::checkpoint_birth(&db, &**disk)?;
         let wal_file = disk.open(Path::new(META_WAL)).map_err(|e| StoreError::from_write("open meta.db-wal", &e))?;
@@ -189,7 +189,7 @@ fn reopen(disk: &Arc<dyn Disk>, root: &Path, fresh_cluster_id: &str, wall_ms: i6
         copied::remove_stop_file(&**disk)?;
     }
     let (boot, checksum) = begin(&mut db, Path::new(META), stored, fresh_cluster_id, wall_ms, &**disk)?;
-    Ok((db, Boot { cache, ..boot }, checksum))
+    Ok((db, BootFacts { cache, ..boot }, checksum))
 }
 
 fn open_with(path: &Path, flags: OpenFlags) -> Result<Connection, rusqlite::Error> {
@@ -271,7 +271,7 @@ fn begin(
     fresh_cluster_id: &str,
     wall_ms: i64,
     disk: &dyn Disk,
-) -> Result<(Boot, Checksum), StoreError> {
+) -> Result<(BootFacts, Checksum), StoreError> {
     let notes = BootNotes::read(disk)?;
     let failed = |error: rusqlite::Error| write_error(disk, "boot", &error);
     let transaction = db.transaction().map_err(failed)?;
@@ -301,7 +301,7 @@ fn begin(
     checksum.store(&transaction).map_err(failed)?;
     transaction.commit().map_err(failed)?;
     let found = if before.is_none() { DirContents::Empty } else { DirContents::Data };
-    Ok((Boot { starts, clean, found, cluster_id, cache: CacheTrust::Verified }, checksum))
+    Ok((BootFacts { starts, clean, found, cluster_id, cache: CacheTrust::Verified }, checksum))
 }
 
 /// Adds to the stored checksum row how many commits the database must hold.
@@ -323,16 +323,16 @@ pub(super) fn create_tables(db: &Connection) -> Result<(), rusqlite::Error> {
     Checksum::create_table(db)
 }
 
-pub(super) fn ranges(db: &Connection) -> Result<Vec<Range>, rusqlite::Error> {
+pub(super) fn ranges(db: &Connection) -> Result<Vec<IncarnationRange>, rusqlite::Error> {
     let mut rows = db.prepare("SELECT first, last FROM start ORDER BY first")?;
-    let ranges = rows.query_map([], |row| Ok(Range { first: row.get(0)?, last: row.get(1)? }))?;
+    let ranges = rows.query_map([], |row| Ok(IncarnationRange { first: row.get(0)?, last: row.get(1)? }))?;
     ranges.collect()
 }
 
 fn store(db: &Connection, starts: &Incarnations, cluster_id: &str) -> Result<(), rusqlite::Error> {
     db.execute("DELETE FROM start", [])?;
     let mut insert = db.prepare("INSERT INTO start VALUES (?1, ?2)")?;
-    for Range { first, last } in starts.ranges() {
+    for IncarnationRange { first, last } in starts.ranges() {
         insert.execute([first, last])?;
     }
     db.execute(
@@ -344,7 +344,7 @@ fn store(db: &Connection, starts: &Incarnations, cluster_id: &str) -> Result<(),
 
 /// A raised leader epoch among `rows` replaces the stored incarnation, so that every release starts from it. The birth time
 /// counts only with that incarnation.
-pub(super) fn keep_birth(db: &Connection, rows: &Rows) -> Result<(), rusqlite::Error> {
+pub(super) fn keep_birth(db: &Connection, rows: &ChangedRows) -> Result<(), rusqlite::Error> {
     let Some(RowValue::LeaderEpoch(epoch)) = rows.get(&RowKey::LeaderEpoch) else { return Ok(()) };
     db.execute("UPDATE birth SET incarnation = ?1", [epoch]).map(drop)
 }

@@ -179,7 +179,7 @@ pub(super) fn checkpoint_birth(db: &Connection, disk: &dyn Disk) -> Result<(), S
 
 /// How `meta.db` relates to the file on which a broker was started last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Birth {
+pub enum MetaOrigin {
     Same,
     Copied,
     /// No broker has recorded a birth time, or this file system has none.
@@ -188,12 +188,12 @@ pub enum Birth {
 
 /// The mere presence of the row shows no start, because a backup with a damaged write-ahead log may expose the original
 /// broker's row.
-pub(super) fn birth(db: &Connection, evidence: DirEvidence) -> Birth {
+pub(super) fn birth(db: &Connection, evidence: DirEvidence) -> MetaOrigin {
     let stored = db.query_row("SELECT born_ns FROM birth", [], |row| row.get::<_, i64>(0));
     match (stored, evidence.born_ns) {
-        (Ok(stored), Some(found)) if stored == found => Birth::Same,
-        (Ok(_), Some(_)) => Birth::Copied,
-        (Err(_), _) | (_, None) => Birth::Unknown,
+        (Ok(stored), Some(found)) if stored == found => MetaOrigin::Same,
+        (Ok(_), Some(_)) => MetaOrigin::Copied,
+        (Err(_), _) | (_, None) => MetaOrigin::Unknown,
     }
 }
 

@@ -42,7 +42,7 @@ fn probe(disk: &dyn Disk) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::{DiskFault, Operation, Rule};
+    use crate::faults::{DiskFault, DiskFaultRule, Operation};
     use crate::mem_disk::MemDisk;
 
     #[test]
@@ -64,7 +64,7 @@ mod tests {
         ] {
             let disk = MemDisk::default();
             if let Some(fault) = fault {
-                disk.faults().add(Rule::once(Operation::Write, PROBE, fault));
+                disk.faults().add(DiskFaultRule::once(Operation::Write, PROBE, fault));
             }
             let error = Error::SqliteFailure(ffi::Error::new(code), None);
             assert_eq!(kind(&write_error(&disk, "commit", &error)), want, "{code}, {fault:?}");

@@ -6,13 +6,13 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::error::Damage;
+use crate::error::DataDamage;
 use oncelog_engine::coordinator::recover::LoadedRows;
 
 use super::boot::{expected, open_existing};
 use super::checksum::Checksum;
-use super::copied::{self, Birth};
-use super::{Boot, Meta, accept_copy};
+use super::copied::{self, MetaOrigin};
+use super::{BootFacts, MetaDb, accept_copy};
 use crate::StoreError;
 use crate::disk::Disk;
 use crate::journal::{FILES, JournaledRows, StoredJournal};
@@ -25,14 +25,14 @@ pub struct InspectedMeta {
     /// The journal that the next startup replays, or the reason why it cannot.
     pub journal: Result<StoredJournal, String>,
     /// What the next startup will learn about the previous run.
-    pub boot: Boot,
+    pub boot: BootFacts,
     /// What is known if the broker was merely killed.
     pub notes: Option<BootNotes>,
     /// The reason why startup refuses the directory, if it was copied while in use or has lost commits.
     pub refused: Option<String>,
     /// If this is a backup, whether a broker was started on it.
     pub started: bool,
-    pub birth: Birth,
+    pub birth: MetaOrigin,
     /// The damage that leaves the rows readable.
     pub flaws: Vec<String>,
 }
@@ -53,10 +53,10 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
     let notes = BootNotes::read(&original)?;
     let (refused, birth) = match open_existing(&copy.0)? {
         Some(db) => match copied::refuse(&db, root, evidence) {
-            Err(StoreError::Damaged(Damage { why, .. })) => (Some(why), copied::birth(&db, evidence)),
+            Err(StoreError::Damaged(DataDamage { why, .. })) => (Some(why), copied::birth(&db, evidence)),
             Ok(()) | Err(_) => (None, copied::birth(&db, evidence)),
         },
-        None => (None, Birth::Unknown),
+        None => (None, MetaOrigin::Unknown),
     };
     let stored = open_existing(&copy.0)?.map(|db| Checksum::read(&db)).transpose()?.flatten();
     // A copy without any of the journal's files would forget the journal when it is accepted.
@@ -64,14 +64,14 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
     accept_copy(&copy.0)?;
     let disk: Arc<dyn Disk> =
         Arc::new(OsDisk::existing(&copy.0).map_err(|error| StoreError::from_read("copy of meta.db", &error))?);
-    let (mut meta, boot, _) = Meta::open(&disk, &copy.0, "", wall_ms)?;
+    let (mut meta, boot, _) = MetaDb::open(&disk, &copy.0, "", wall_ms)?;
     // A backup is taken from a running broker, so a clean shutdown must have happened later.
-    let started = birth == Birth::Same || boot.clean;
+    let started = birth == MetaOrigin::Same || boot.clean;
     let journal_groups =
         meta.journal_id()?.map_or_else(|| Ok(StoredJournal::default()), |id| StoredJournal::read(data, id));
     let (rows, journal) =
         match journal_groups.and_then(|journal_groups| Ok((meta.catch_up(&journal_groups)?, Ok(journal_groups)))) {
-            Err(StoreError::Damaged(Damage { why, .. })) => (meta.load()?, Err(why)),
+            Err(StoreError::Damaged(DataDamage { why, .. })) => (meta.load()?, Err(why)),
             caught_up => caught_up?,
         };
     // Accepting the copy made it forget which commits it needs.

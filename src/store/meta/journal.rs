@@ -16,7 +16,7 @@ use super::failure::write_error;
 use super::recent::Recent;
 use super::redo::{self, KnownRows};
 use super::schema::{self, Version};
-use super::{Meta, restart_wal, sql_error};
+use super::{MetaDb, restart_wal, sql_error};
 use crate::StoreError;
 use crate::disk::Disk;
 use crate::journal::{JournaledRows, StoredJournal};
@@ -136,7 +136,7 @@ fn begin(db: &Connection, id: u64) -> Result<(), rusqlite::Error> {
     schema::BESIDE_JOURNAL.store(db)
 }
 
-impl Meta {
+impl MetaDb {
     /// Runs the journal's commits that the database lacks.
     fn redo_lost(&mut self, journal_groups: &StoredJournal) -> Result<(), StoreError> {
         let failed = |error: rusqlite::Error| write_error(&*self.disk, "replay of the journal", &error);
@@ -186,7 +186,7 @@ impl Meta {
     }
 }
 
-impl JournaledRows for Meta {
+impl JournaledRows for MetaDb {
     fn journal_id(&self) -> Result<Option<u64>, StoreError> {
         id(&self.db).map_err(|error| sql_error("journal", &error))
     }

@@ -6,7 +6,7 @@ use rusqlite::{Connection, Row};
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint};
-use oncelog_engine::coordinator::unfinished::Numbered;
+use oncelog_engine::coordinator::unfinished::NumberedTxn;
 use oncelog_engine::group::GroupRow;
 use oncelog_engine::group::consumer::MemberRow;
 use oncelog_engine::{GroupId, PartitionId, TopicId, TransactionalId};
@@ -15,10 +15,10 @@ use super::body::Owed;
 use super::checksum::Checksum;
 use super::journal::BesideJournal;
 use super::redo::KnownRows;
-use super::{Meta, body, sql_error};
+use super::{MetaDb, body, sql_error};
 use crate::StoreError;
 
-impl Meta {
+impl MetaDb {
     /// Reads all rows. Fails with `Damaged` and the table's name if a row cannot be decoded.
     pub fn load(&self) -> Result<LoadedRows, StoreError> {
         // The recent commits are folded only for the time of reading.
@@ -102,7 +102,7 @@ impl Tables<'_> {
         for (number, owed) in rows {
             match owed {
                 Owed::Markers(markers) => loaded.pending_markers.push((number, markers)),
-                Owed::Unfinished(txn) => loaded.unfinished.push(Numbered { number, txn: txn.into() }),
+                Owed::Unfinished(txn) => loaded.unfinished.push(NumberedTxn { number, txn: txn.into() }),
                 Owed::History(row) => loaded.history.push((number, row)),
             }
         }

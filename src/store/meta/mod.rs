@@ -23,15 +23,15 @@ mod replica;
 mod schema;
 mod subscriptions;
 
-pub use boot::{Boot, CacheTrust, DirContents, read_cluster_id};
+pub use boot::{BootFacts, CacheTrust, DirContents, read_cluster_id};
 use checksum::{Checksum, SCHEMA};
-pub use copied::{Birth, STOPPED, accept_backup, accept_copy};
+pub use copied::{MetaOrigin, STOPPED, accept_backup, accept_copy};
 pub(crate) use failure::sql_error;
 use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
 use journal::{BesideJournal, change_tables};
 pub use redo::{CatalogChange, catalog_change, changes_rules, deletes_topic};
-pub use replica::{ClientRules, Replica, Startup, encode_commit};
+pub use replica::{ClientRules, LeaderStartup, MetaReplica, encode_commit};
 pub use schema::RowFormat;
 
 use std::io::IoSlice;
@@ -41,10 +41,10 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rusqlite::Connection;
 
-use oncelog_engine::coordinator::rows::{RowKey, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, RowKey};
 
-use super::disk::{Disk, File, Outsiders, write_and_sync};
-use super::space::{Space, SpaceLevel};
+use super::disk::{Disk, ExcludedOutsiders, File, write_and_sync};
+use super::space::{DiskSpace, SpaceLevel};
 use super::this_boot::ThisBoot;
 use crate::StoreError;
 
@@ -67,7 +67,7 @@ pub trait CoordinatorStore: Send {
     ///
     /// # Errors
     /// After `Full`, nothing has changed. After `Broken`, the stored state is unknown.
-    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError>;
+    fn commit(&mut self, rows: &ChangedRows) -> Result<u64, StoreError>;
 
     /// Checkpoints the write-ahead log if it is long, or sooner if the coordinator is `idle`.
     fn checkpoint_if_due(&mut self, idle: bool) -> Result<(), StoreError>;
@@ -125,7 +125,7 @@ pub trait CoordinatorStore: Send {
 /// 4. Checkpoint (this file): `checkpoint_if_due` between turns, and `reuse_wal` on a full disk. A backup reads
 ///    `wal_bytes`. After `request_erasure`, a checkpoint also erases old rows.
 /// 5. Shut down (this file): `close`.
-pub struct Meta {
+pub struct MetaDb {
     db: Connection,
     disk: Arc<dyn Disk>,
     written: u64,
@@ -174,9 +174,9 @@ impl WalFile {
     }
 }
 
-impl Meta {
+impl MetaDb {
     /// Writes the rows in one SQLite transaction, which may still be open after a failure.
-    fn apply(&mut self, rows: &Rows) -> Result<(), rusqlite::Error> {
+    fn apply(&mut self, rows: &ChangedRows) -> Result<(), rusqlite::Error> {
         let number = self.written.saturating_add(1);
         let commit = redo::encode(number, rows)?;
         let (_, statements) = redo::split(&commit).ok_or(rusqlite::Error::InvalidQuery)?;
@@ -245,12 +245,17 @@ impl Meta {
 }
 
 /// Creates the tables that the rows are the first to need.
-fn prepare_unjournaled(db: &Connection, disk: &dyn Disk, rows: &Rows, checksum: &mut Checksum) -> rusqlite::Result<()> {
+fn prepare_unjournaled(
+    db: &Connection,
+    disk: &dyn Disk,
+    rows: &ChangedRows,
+    checksum: &mut Checksum,
+) -> rusqlite::Result<()> {
     let has = |is_kind: fn(&RowKey) -> bool| rows.changes().any(|(key, _)| is_kind(key));
     let has_secret = has(|key| matches!(key, RowKey::Credential(..) | RowKey::SaltSecret));
     // The salt secret comes with the first credential, whose reader could guess its password offline.
     if has(|key| matches!(key, RowKey::SaltSecret)) {
-        access::make_private(disk, &[crate::names::META, crate::names::META_WAL], Outsiders::OthersAndGroup);
+        access::make_private(disk, &[crate::names::META, crate::names::META_WAL], ExcludedOutsiders::OthersAndGroup);
     }
     for (is_needed, tables) in [
         (has_secret || has(|key| matches!(key, RowKey::Acl(_))), access::TABLES),
@@ -264,8 +269,8 @@ fn prepare_unjournaled(db: &Connection, disk: &dyn Disk, rows: &Rows, checksum: 
     boot::keep_birth(db, rows)
 }
 
-impl CoordinatorStore for Meta {
-    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+impl CoordinatorStore for MetaDb {
+    fn commit(&mut self, rows: &ChangedRows) -> Result<u64, StoreError> {
         if self.erasure == Erasure::Done {
             self.erasure = Erasure::Needed;
         }
@@ -433,7 +438,7 @@ fn checkpoint(db: &Connection, disk: &dyn Disk, mode: &str) -> Result<(), StoreE
 
 /// Whether a commit may use the reserve. That is so for rows that can end a transaction, revoke access or delete data.
 /// A client whose offset or topic does not fit can retry.
-fn may_use_reserve(rows: &Rows) -> bool {
+fn may_use_reserve(rows: &ChangedRows) -> bool {
     let is_essential = |key: &RowKey| match key {
         RowKey::Txn(_) | RowKey::PendingMarkers(_) | RowKey::Unfinished(_) | RowKey::Part(_) => true,
         // A startup stores its gap and its declarations before it serves.
@@ -463,18 +468,18 @@ pub type IsPinned = Box<dyn Fn() -> bool + Send>;
 /// A store that retries a commit on a full disk, first by reusing the write-ahead log and then with the reserve.
 pub struct StoreWithReserve {
     store: Box<dyn CoordinatorStore>,
-    space: Arc<Space>,
+    space: Arc<DiskSpace>,
     is_pinned: IsPinned,
 }
 
 impl StoreWithReserve {
-    pub fn new(store: Box<dyn CoordinatorStore>, space: Arc<Space>, is_pinned: IsPinned) -> Self {
+    pub fn new(store: Box<dyn CoordinatorStore>, space: Arc<DiskSpace>, is_pinned: IsPinned) -> Self {
         Self { store, space, is_pinned }
     }
 }
 
 impl CoordinatorStore for StoreWithReserve {
-    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+    fn commit(&mut self, rows: &ChangedRows) -> Result<u64, StoreError> {
         let mut stored = self.store.commit(rows);
         if matches!(stored, Err(StoreError::Full(_))) && !(self.is_pinned)() && self.store.reuse_wal()? {
             stored = self.store.commit(rows);

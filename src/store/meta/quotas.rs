@@ -3,8 +3,8 @@
 use rusqlite::Row;
 use rusqlite::types::ValueRef::{Integer, Null};
 
-use oncelog_engine::fields::Writer;
-use oncelog_engine::quota::{Entity, Name, Rates};
+use oncelog_engine::fields::RowWriter;
+use oncelog_engine::quota::{EntityName, QuotaEntity, QuotaRates};
 
 use super::load::Tables;
 use super::redo::{Statement, add};
@@ -16,7 +16,7 @@ pub(super) const TABLE: &str = "
         producer_byte_rate INTEGER, consumer_byte_rate INTEGER,
         PRIMARY KEY (user_kind, user, client_kind, client_id)) WITHOUT ROWID";
 
-pub(super) fn encode(out: &mut Writer, entity: &Entity, rates: Option<&Rates>) {
+pub(super) fn encode(out: &mut RowWriter, entity: &QuotaEntity, rates: Option<&QuotaRates>) {
     let (user_kind, user) = columns(&entity.user);
     let (client_kind, client_id) = columns(&entity.client_id);
     let key = [Integer(user_kind.into()), user.into(), Integer(client_kind.into()), client_id.into()];
@@ -25,32 +25,32 @@ pub(super) fn encode(out: &mut Writer, entity: &Entity, rates: Option<&Rates>) {
     add(out, Statement::PutQuota, &[key.as_slice(), &rates].concat());
 }
 
-fn columns(name: &Name) -> (u8, &str) {
+fn columns(name: &EntityName) -> (u8, &str) {
     match name {
-        Name::Absent => (0, ""),
-        Name::Default => (1, ""),
-        Name::Exactly(name) => (2, name),
+        EntityName::Absent => (0, ""),
+        EntityName::Default => (1, ""),
+        EntityName::Exactly(name) => (2, name),
     }
 }
 
-fn name(kind: u8, name: String) -> Option<Name> {
+fn name(kind: u8, name: String) -> Option<EntityName> {
     match kind {
-        0 => Some(Name::Absent),
-        1 => Some(Name::Default),
-        2 => Some(Name::Exactly(name.into())),
+        0 => Some(EntityName::Absent),
+        1 => Some(EntityName::Default),
+        2 => Some(EntityName::Exactly(name.into())),
         _ => None,
     }
 }
 
-fn quota(row: &Row<'_>) -> Option<(Entity, Rates)> {
+fn quota(row: &Row<'_>) -> Option<(QuotaEntity, QuotaRates)> {
     let (user_kind, user, client_kind, client_id, produce, fetch) = row.try_into().ok()?;
-    let entity = Entity { user: name(user_kind, user)?, client_id: name(client_kind, client_id)? };
-    let rates = Rates { produce, fetch };
+    let entity = QuotaEntity { user: name(user_kind, user)?, client_id: name(client_kind, client_id)? };
+    let rates = QuotaRates { produce, fetch };
     (entity.parts().next().is_some() && rates.values().all(|(_, rate)| rate > 0)).then_some((entity, rates))
 }
 
 impl Tables<'_> {
-    pub(super) fn load_quotas(&self) -> Result<Vec<(Entity, Rates)>, StoreError> {
+    pub(super) fn load_quotas(&self) -> Result<Vec<(QuotaEntity, QuotaRates)>, StoreError> {
         if !self.db.table_exists(None, "quota").map_err(|error| sql_error("quota", &error))? {
             return Ok(Vec::new());
         }

@@ -7,12 +7,12 @@
 
 use rusqlite::{Connection, Error};
 
-use oncelog_engine::fields::Reader;
+use oncelog_engine::fields::RowReader;
 
 use super::checksum::{Checksum, damaged, unreadable};
 use super::redo::{self, KnownRows};
 use crate::disk::Disk;
-use crate::{Sizes, StoreError};
+use crate::{StoreError, StoreSizes};
 
 /// Earlier releases see an empty table, because they refuse the version in which it has rows.
 pub(super) const TABLE: &str = "CREATE TABLE IF NOT EXISTS recent (slot INTEGER PRIMARY KEY, body BLOB NOT NULL)";
@@ -33,7 +33,7 @@ pub(super) struct Recent {
     created_slots: usize,
 }
 
-fn slots_for(statements: &[u8], sizes: &Sizes) -> usize {
+fn slots_for(statements: &[u8], sizes: &StoreSizes) -> usize {
     statements.len().div_ceil(sizes.slot_bytes - HEADER_BYTES).max(1)
 }
 
@@ -67,7 +67,7 @@ impl Recent {
         db: &Connection,
         number: u64,
         statements: &[u8],
-        sizes: &Sizes,
+        sizes: &StoreSizes,
     ) -> Result<(), Error> {
         let slots = self.used_slots..self.used_slots + slots_for(statements, sizes);
         if slots.len() > 1 {
@@ -93,12 +93,12 @@ impl Recent {
         slot: usize,
         number: u64,
         content: &[u8],
-        sizes: &Sizes,
+        sizes: &StoreSizes,
     ) -> Result<(), Error> {
         let (Ok(key), Ok(length)) = (i64::try_from(slot), u32::try_from(content.len())) else {
             return Err(Error::InvalidQuery);
         };
-        let mut largest = [0; Sizes::REAL.slot_bytes];
+        let mut largest = [0; StoreSizes::REAL.slot_bytes];
         let body = largest.get_mut(..sizes.slot_bytes).ok_or(Error::InvalidQuery)?;
         let (checksum, summed) = body.split_at_mut(HEADER_BYTES + content.len()).0.split_at_mut(4);
         let mut fields = &mut *summed;
@@ -143,7 +143,7 @@ impl Recent {
     }
 
     /// Overwrites the statements in all slots. Every commit must be folded.
-    pub(super) fn blank(&self, db: &Connection, sizes: &Sizes) -> Result<(), Error> {
+    pub(super) fn blank(&self, db: &Connection, sizes: &StoreSizes) -> Result<(), Error> {
         let transaction = db.unchecked_transaction()?;
         for slot in 0..self.created_slots {
             self.write_slot(db, slot, 0, &[], sizes)?;
@@ -177,7 +177,7 @@ impl Recent {
 
 /// Returns the number of a slot's commit, and its part of the statements.
 fn decode(slot: i64, body: &[u8]) -> Option<(u64, &[u8])> {
-    let mut from = Reader::new(body);
+    let mut from = RowReader::new(body);
     let checksum = from.array()?;
     let number = from.u64()?;
     let content = from.blob()?;

@@ -7,8 +7,8 @@ use rusqlite::types::ValueRef::{Blob, Integer, Null};
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Error};
 
-use oncelog_engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
-use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::coordinator::rows::{ChangedRows, PartitionRow, RowKey, RowValue};
+use oncelog_engine::fields::{RowReader, RowWriter};
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::{SortedMap, SortedSet};
 
@@ -165,8 +165,8 @@ const SQL: [(Changed, Leaves, &str); 44] = [
     (LIFETIME, Queried, "DELETE FROM lifetime WHERE setting = ?1"),
 ];
 
-pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
-    let mut out = Writer::with_capacity(VERSION, rows.len().saturating_add(1).saturating_mul(128));
+pub(super) fn encode(number: u64, rows: &ChangedRows) -> Result<Vec<u8>, Error> {
+    let mut out = RowWriter::with_capacity(VERSION, rows.len().saturating_add(1).saturating_mul(128));
     out.u64(number);
     rows.unstaged().for_each(|id| add(&mut out, Statement::Unstage, &[id.as_str().into()]));
     for (key, value) in rows.changes() {
@@ -180,7 +180,7 @@ pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
 
 /// Encodes the commit with which a leader of a cluster begins its incarnation.
 pub(super) fn encode_startup(starts: &Incarnations, cluster_id: &str) -> Vec<u8> {
-    let mut out = Writer::versioned(VERSION);
+    let mut out = RowWriter::versioned(VERSION);
     add(out.u64(0), Statement::DropStarts, &[]);
     for range in starts.ranges() {
         add(&mut out, Statement::PutStart, &[Integer(range.first.into()), Integer(range.last.into())]);
@@ -191,7 +191,7 @@ pub(super) fn encode_startup(starts: &Incarnations, cluster_id: &str) -> Vec<u8>
 
 /// Returns the number of an encoded commit, and its statements.
 pub(super) fn split(commit: &[u8]) -> Option<(u64, &[u8])> {
-    let mut from = Reader::versioned(commit, VERSION)?;
+    let mut from = RowReader::versioned(commit, VERSION)?;
     Some((from.u64()?, from.rest()))
 }
 
@@ -228,7 +228,7 @@ struct Encoded<'a> {
 }
 
 impl<'a> Encoded<'a> {
-    fn take(from: &mut Reader<'a>) -> Option<Self> {
+    fn take(from: &mut RowReader<'a>) -> Option<Self> {
         let bytes = from.rest();
         let number = from.u8()?;
         let (in_key, in_all) = *PARAMETERS.get(usize::from(number))?;
@@ -242,9 +242,9 @@ impl<'a> Encoded<'a> {
     }
 }
 
-fn statements_of(commit: &[u8]) -> Reader<'_> {
+fn statements_of(commit: &[u8]) -> RowReader<'_> {
     let (_, statements) = split(commit).unwrap_or_default();
-    Reader::new(statements)
+    RowReader::new(statements)
 }
 
 /// Whether a commit has one of the rare statements, which change ACLs, credentials, quotas, subscriptions, declarations
@@ -281,7 +281,7 @@ pub fn catalog_change(commit: &[u8]) -> CatalogChange {
 
 /// Returns the bytes that it has skipped.
 #[inline(always)]
-fn skip_values<'a>(from: &mut Reader<'a>, count: usize) -> Option<&'a [u8]> {
+fn skip_values<'a>(from: &mut RowReader<'a>, count: usize) -> Option<&'a [u8]> {
     let bytes = from.rest();
     (0..count).try_for_each(|_| value(from).map(drop))?;
     bytes.get(..bytes.len() - from.rest().len())
@@ -290,7 +290,7 @@ fn skip_values<'a>(from: &mut Reader<'a>, count: usize) -> Option<&'a [u8]> {
 /// Returns the statements without those whose effect a later one undoes. It also leaves out the removal of a decision
 /// above `last_decision`, the highest one in its table.
 pub(super) fn last_changes(statements: &[u8], last_decision: Option<i64>) -> Result<Vec<u8>, Error> {
-    let mut from = Reader::new(statements);
+    let mut from = RowReader::new(statements);
     let mut all = Vec::new();
     while !from.is_empty() {
         all.push(Encoded::take(&mut from).ok_or(Error::InvalidQuery)?);
@@ -303,7 +303,7 @@ pub(super) fn last_changes(statements: &[u8], last_decision: Option<i64>) -> Res
             return true;
         }
         if statement.is(Statement::PutMarkers) || statement.is(Statement::DropMarkers) {
-            let id = value(&mut Reader::new(key)).and_then(|id| id.as_i64_or_null().unwrap_or(None));
+            let id = value(&mut RowReader::new(key)).and_then(|id| id.as_i64_or_null().unwrap_or(None));
             // The ids fall, so reversed they are added at the end.
             return decisions.insert(Reverse(id)) && (statement.is(Statement::PutMarkers) || id <= last_decision);
         }
@@ -311,7 +311,7 @@ pub(super) fn last_changes(statements: &[u8], last_decision: Option<i64>) -> Res
             return unstaged.insert(key);
         }
         let is_staged = statement.is(Statement::PutPending) || statement.is(Statement::DropPending);
-        let is_unstaged = is_staged && skip_values(&mut Reader::new(key), 1).is_some_and(|id| unstaged.contains(id));
+        let is_unstaged = is_staged && skip_values(&mut RowReader::new(key), 1).is_some_and(|id| unstaged.contains(id));
         // Keys mostly differ at their end, so few comparisons get past it.
         let end = key.last_chunk().copied().map(u64::from_le_bytes);
         !is_unstaged && changed.insert((end, statement.number / 2, key))
@@ -362,7 +362,7 @@ pub(super) fn execute(
     checksum: &mut Checksum,
     known: &mut KnownRows,
 ) -> Result<(), Error> {
-    let mut from = Reader::new(statements);
+    let mut from = RowReader::new(statements);
     let mut values = Vec::with_capacity(9);
     let mut key = Vec::with_capacity(MAX_KNOWN_KEY_BYTES);
     let mut next = from.u8();
@@ -407,7 +407,7 @@ pub(super) fn execute(
 }
 
 #[inline(always)]
-pub(super) fn add(out: &mut Writer, statement: Statement, values: &[ValueRef<'_>]) {
+pub(super) fn add(out: &mut RowWriter, statement: Statement, values: &[ValueRef<'_>]) {
     out.u8(statement as u8);
     for value in values {
         match *value {
@@ -421,13 +421,13 @@ pub(super) fn add(out: &mut Writer, statement: Statement, values: &[ValueRef<'_>
 }
 
 /// Adds a statement whose last parameter is a body.
-fn add_with_body(out: &mut Writer, statement: Statement, key: &[ValueRef<'_>], body: impl FnOnce(&mut Writer)) {
+fn add_with_body(out: &mut RowWriter, statement: Statement, key: &[ValueRef<'_>], body: impl FnOnce(&mut RowWriter)) {
     add(out, statement, key);
     out.u8(3).blob_of(body);
 }
 
 #[inline(always)]
-fn value<'a>(from: &mut Reader<'a>) -> Option<ValueRef<'a>> {
+fn value<'a>(from: &mut RowReader<'a>) -> Option<ValueRef<'a>> {
     match from.u8()? {
         0 => Some(Null),
         1 => from.i64().map(Integer),
@@ -437,7 +437,7 @@ fn value<'a>(from: &mut Reader<'a>) -> Option<ValueRef<'a>> {
     }
 }
 
-fn put(out: &mut Writer, key: &RowKey, value: &RowValue) -> Result<(), Error> {
+fn put(out: &mut RowWriter, key: &RowKey, value: &RowValue) -> Result<(), Error> {
     match (key, value) {
         (RowKey::IdCounters, RowValue::IdCounters(marks)) => {
             add(out, Statement::Marks, &[Integer(marks.producer_ids_end), Integer(marks.next_part)])
@@ -504,7 +504,7 @@ fn put(out: &mut Writer, key: &RowKey, value: &RowValue) -> Result<(), Error> {
     Ok(())
 }
 
-fn put_part(out: &mut Writer, part: i64, row: &PartitionRow) {
+fn put_part(out: &mut RowWriter, part: i64, row: &PartitionRow) {
     let columns = [
         Integer(part),
         Blob(&row.topic.0),
@@ -518,7 +518,7 @@ fn put_part(out: &mut Writer, part: i64, row: &PartitionRow) {
     add(out, Statement::PutPart, &[columns.as_slice(), &point].concat());
 }
 
-fn remove(out: &mut Writer, key: &RowKey) {
+fn remove(out: &mut RowWriter, key: &RowKey) {
     match key {
         RowKey::Topic(id) => add(out, Statement::DropTopic, &[Blob(&id.0)]),
         RowKey::Declaration(id) => add(out, Statement::DropDeclaration, &[Blob(&id.0)]),

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, ErrorCode, OptionalExtension};
 
-use oncelog_engine::access::Access;
+use oncelog_engine::access::AccessRules;
 use oncelog_engine::coordinator::recover::LoadedRows;
-use oncelog_engine::coordinator::rows::Rows;
+use oncelog_engine::coordinator::rows::ChangedRows;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::Incarnations;
 
@@ -25,14 +25,14 @@ use crate::names::META;
 /// Fewer are not worth a rewrite.
 const LEAST_FREE_PAGES: i64 = 32;
 
-pub struct Replica {
+pub struct MetaReplica {
     db: Connection,
     checksum: Checksum,
     has_bad_commit: bool,
 }
 
 /// What a new leader starts from.
-pub struct Startup {
+pub struct LeaderStartup {
     pub rows: LoadedRows,
     pub starts: Incarnations,
     /// Stores the new incarnation. It must be the leader's first commit.
@@ -42,15 +42,15 @@ pub struct Startup {
 /// What a follower needs in order to greet clients and log them in.
 #[derive(Debug, Default)]
 pub struct ClientRules {
-    pub access: Arc<Access>,
+    pub access: Arc<AccessRules>,
     /// That of the last leader.
     pub incarnation: i32,
 }
 
-/// Encodes a commit for [`Replica::apply`].
-pub fn encode_commit(number: u64, rows: &Rows) -> Result<Vec<u8>, StoreError> {
+/// Encodes a commit for [`MetaReplica::apply`].
+pub fn encode_commit(number: u64, rows: &ChangedRows) -> Result<Vec<u8>, StoreError> {
     if is_in(Bug::AccessRowsLeftOut) && !rows.changes().all(|(key, _)| super::is_journaled(key)) {
-        return encode_commit(number, &Rows::default());
+        return encode_commit(number, &ChangedRows::default());
     }
     redo::encode(number, rows).map_err(broken)
 }
@@ -76,7 +76,7 @@ fn connect(root: &Path) -> Result<Connection, StoreError> {
     Ok(db)
 }
 
-impl Replica {
+impl MetaReplica {
     /// Creates the replica of an empty cluster in `root`.
     pub fn create(root: &Path) -> Result<Self, StoreError> {
         Self::complete(connect(root)?, "")
@@ -201,10 +201,10 @@ impl Replica {
     }
 
     /// Reads all rows and chooses the next incarnation, without storing it.
-    pub fn startup(&self, cluster_id: &str, wall_ms: i64) -> Result<Startup, StoreError> {
+    pub fn startup(&self, cluster_id: &str, wall_ms: i64) -> Result<LeaderStartup, StoreError> {
         let rows = self.load()?;
         let starts = self.next_starts(wall_ms)?;
-        Ok(Startup { rows, commit: redo::encode_startup(&starts, cluster_id), starts })
+        Ok(LeaderStartup { rows, commit: redo::encode_startup(&starts, cluster_id), starts })
     }
 }
 
@@ -219,10 +219,10 @@ mod tests {
     #[test]
     fn a_copy_has_the_format_of_its_newest_table() {
         let root = tempfile::tempdir().unwrap();
-        let mut replica = Replica::create(root.path()).unwrap();
-        let version = |replica: &Replica| replica.db.pragma_query_value(None, "user_version", |row| row.get(0));
+        let mut replica = MetaReplica::create(root.path()).unwrap();
+        let version = |replica: &MetaReplica| replica.db.pragma_query_value(None, "user_version", |row| row.get(0));
         assert_eq!(version(&replica), Ok(1));
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         rows.put(RowKey::DeclaredAccess, Some(RowValue::DeclaredAccess(DeclaredAccess::default())));
         replica.apply(&[encode_commit(1, &rows).unwrap()]).unwrap();
         assert_eq!(version(&replica), Ok(4));
@@ -231,7 +231,7 @@ mod tests {
     #[test]
     fn a_copy_of_a_newer_release_is_no_damage() {
         let root = tempfile::tempdir().unwrap();
-        Replica::create(root.path()).unwrap().db.pragma_update(None, "user_version", 99).unwrap();
-        assert!(matches!(Replica::open(root.path()), Err(StoreError::NewerFormat(_))));
+        MetaReplica::create(root.path()).unwrap().db.pragma_update(None, "user_version", 99).unwrap();
+        assert!(matches!(MetaReplica::open(root.path()), Err(StoreError::NewerFormat(_))));
     }
 }

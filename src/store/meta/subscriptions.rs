@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use oncelog_engine::SortedMap;
-use oncelog_engine::client_metrics::Subscription;
-use oncelog_engine::fields::Writer;
+use oncelog_engine::client_metrics::MetricsSubscription;
+use oncelog_engine::fields::RowWriter;
 
 use super::load::Tables;
 use super::redo::{Statement, add};
@@ -17,15 +17,15 @@ pub(super) const TABLE: &str = "
     CREATE TABLE IF NOT EXISTS client_metrics (name TEXT, key TEXT, value TEXT NOT NULL,
         PRIMARY KEY (name, key)) WITHOUT ROWID";
 
-pub(super) fn encode(out: &mut Writer, name: &str, subscription: Option<&Subscription>) {
+pub(super) fn encode(out: &mut RowWriter, name: &str, subscription: Option<&MetricsSubscription>) {
     add(out, Statement::DropSubscription, &[name.into()]);
-    for (key, value) in subscription.into_iter().flat_map(Subscription::configs) {
+    for (key, value) in subscription.into_iter().flat_map(MetricsSubscription::configs) {
         add(out, Statement::PutSubscriptionConfig, &[name.into(), key.as_str().into(), value.as_str().into()]);
     }
 }
 
 impl Tables<'_> {
-    pub(super) fn load_subscriptions(&self) -> Result<Vec<(String, Arc<Subscription>)>, StoreError> {
+    pub(super) fn load_subscriptions(&self) -> Result<Vec<(String, Arc<MetricsSubscription>)>, StoreError> {
         if !self.db.table_exists(None, NAME).map_err(|error| sql_error(NAME, &error))? {
             return Ok(Vec::new());
         }
@@ -33,7 +33,7 @@ impl Tables<'_> {
         for (name, key, value) in self.rows(NAME, "SELECT * FROM client_metrics", |row| row.try_into().map(Some))? {
             by_name.entry(name).or_default().insert(key, value);
         }
-        let validated = by_name.into_iter().map(|(name, configs)| match Subscription::of(configs) {
+        let validated = by_name.into_iter().map(|(name, configs)| match MetricsSubscription::of(configs) {
             Ok(subscription) => Ok((name, Arc::new(subscription))),
             Err(why) => Err(StoreError::damaged(format!("meta.db: {name:?} in table {NAME}: {}", why.message))),
         });

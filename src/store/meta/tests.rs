@@ -13,29 +13,29 @@ use oncelog_engine::coordinator::clients::{ClientRowState, IdTakeover, LastClien
 use oncelog_engine::coordinator::offsets::StoredOffset;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint, RowKey, RowValue};
-use oncelog_engine::fields::Writer;
-use oncelog_engine::group::{Group, GroupRow};
+use oncelog_engine::fields::RowWriter;
+use oncelog_engine::group::{ClassicGroup, GroupRow};
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
 use oncelog_engine::txn::{
-    ConsumerOffset, EarlierCommit, LaterCommit, Ongoing, Overtaken, StagedOffset, Txn, TxnState,
+    ConsumerOffset, EarlierCommit, LaterCommit, OngoingTxn, OvertakenOffset, StagedOffset, TxnMetadata, TxnState,
 };
 use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, SortedMap, SortedSet, TopicId, TransactionalId};
 
 use super::*;
 use crate::journal::{FILES, Journal, OpenedJournal};
 use crate::os_disk::OsDisk;
-use crate::space::{Space, SpaceLimits};
+use crate::space::{DiskSpace, SpaceLimits};
 
 /// The beginning of 2026, and the incarnation of a startup in that second.
 const WALL_MS: i64 = 1_767_225_600_000;
 const NUMBER: i32 = 189_388_800;
 
-fn open_at(root: &Path, cluster: &str, wall_ms: i64) -> Result<(Meta, Boot, WalFile), StoreError> {
+fn open_at(root: &Path, cluster: &str, wall_ms: i64) -> Result<(MetaDb, BootFacts, WalFile), StoreError> {
     let disk: Arc<dyn Disk> = Arc::new(OsDisk::new(root).unwrap());
-    Meta::open(&disk, root, cluster, wall_ms)
+    MetaDb::open(&disk, root, cluster, wall_ms)
 }
 
-fn open(root: &Path) -> Result<(Meta, Boot, WalFile), StoreError> {
+fn open(root: &Path) -> Result<(MetaDb, BootFacts, WalFile), StoreError> {
     open_at(root, "first-id", WALL_MS)
 }
 
@@ -43,8 +43,8 @@ fn position(offset: i64, metadata: &str) -> ConsumerOffset {
     ConsumerOffset { offset, leader_epoch: -1, metadata: metadata.to_owned() }
 }
 
-fn txn(state: TxnState) -> Txn {
-    Txn {
+fn txn(state: TxnState) -> TxnMetadata {
+    TxnMetadata {
         producer: Producer { id: i64::MAX, epoch: i16::MAX },
         last_epoch: -1,
         previous_producer_id: i64::MIN,
@@ -55,7 +55,7 @@ fn txn(state: TxnState) -> Txn {
 }
 
 fn open_txn() -> TxnState {
-    TxnState::Ongoing(Ongoing {
+    TxnState::Ongoing(OngoingTxn {
         number: u64::MAX,
         parts: Arc::new(SortedSet::from([PartitionId(i64::MIN), PartitionId(0), PartitionId(i64::MAX)])),
         groups: Arc::new(SortedSet::from([GroupId::from(""), GroupId::from("a\0b"), GroupId::from("ü")])),
@@ -106,7 +106,7 @@ fn every_row() -> SortedMap<RowKey, RowValue> {
         point,
     };
     let point = RecoveryPoint { active_base: i64::MAX, synced_pos: u64::MAX, synced_offset: i64::MIN, snapshot_at: -1 };
-    let group = Group::from_row(GroupRow::decode(&group_row()).unwrap(), &settings(), Now::default());
+    let group = ClassicGroup::from_row(GroupRow::decode(&group_row()).unwrap(), &settings(), Now::default());
     let committed = |order, offset, expires_wall_ms| {
         RowValue::Offset(StoredOffset {
             last_move: Default::default(),
@@ -170,8 +170,8 @@ fn group_row() -> Vec<u8> {
     group.unwrap().row().encode()
 }
 
-fn put(rows: impl IntoIterator<Item = (RowKey, RowValue)>) -> Rows {
-    let mut put = Rows::default();
+fn put(rows: impl IntoIterator<Item = (RowKey, RowValue)>) -> ChangedRows {
+    let mut put = ChangedRows::default();
     rows.into_iter().for_each(|(key, value)| put.put(key, Some(value)));
     put
 }
@@ -224,7 +224,7 @@ fn every_kind_of_row_round_trips_and_can_be_removed() {
         meta.commit(&put([(key, value)])).unwrap();
     }
     assert_eq!(rows_of(meta.load().unwrap()), every_row());
-    let mut removed = Rows::default();
+    let mut removed = ChangedRows::default();
     every_row().into_keys().filter(|key| *key != RowKey::IdCounters).for_each(|key| removed.put(key, None));
     meta.commit(&removed).unwrap();
     assert_eq!(rows_of(meta.load().unwrap()).len(), 1, "only the id counters are left");
@@ -233,20 +233,20 @@ fn every_kind_of_row_round_trips_and_can_be_removed() {
 /// The simulator does the same for the rows of members and of share groups.
 #[test]
 fn a_replica_holds_what_meta_db_holds() {
-    let mut removed = Rows::default();
+    let mut removed = ChangedRows::default();
     every_row().into_keys().step_by(2).for_each(|key| removed.put(key, None));
     let one_by_one = every_row().into_iter().map(|row| put([row]));
-    let commits: Vec<Rows> =
+    let commits: Vec<ChangedRows> =
         one_by_one.chain([removed, put([(RowKey::LeaderEpoch, RowValue::LeaderEpoch(NUMBER + 9))])]).collect();
     for batch in [1, 7, commits.len()] {
         let [local, cache] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        let ((mut meta, ..), mut replica) = (open(local.path()).unwrap(), Replica::create(cache.path()).unwrap());
+        let ((mut meta, ..), mut replica) = (open(local.path()).unwrap(), MetaReplica::create(cache.path()).unwrap());
         replica.apply(&[replica.startup("first-id", WALL_MS).unwrap().commit]).unwrap();
         for commits in commits.chunks(batch) {
             let encoded = commits.iter().map(|rows| encode_commit(meta.commit(rows).unwrap(), rows).unwrap());
             replica.apply(&encoded.collect::<Vec<_>>()).unwrap();
             drop(replica);
-            replica = Replica::open(cache.path()).unwrap();
+            replica = MetaReplica::open(cache.path()).unwrap();
             assert_eq!(rows_of(replica.load().unwrap()), rows_of(meta.load().unwrap()), "in batches of {batch}");
         }
         assert!(replica.startup("first-id", WALL_MS).unwrap().starts.current() > NUMBER + 9);
@@ -318,7 +318,7 @@ fn incarnations_of_an_older_release_are_known() {
     meta.db.execute_batch("DROP TABLE start; UPDATE boot SET incarnation = 7").unwrap();
     drop(meta);
     let (meta, boot, _) = open_at(root.path(), "", WALL_MS).unwrap();
-    let known = |boot: &Boot| [0, 7, 8, NUMBER, NUMBER + 1, NUMBER + 2].map(|at| boot.starts.contains(at));
+    let known = |boot: &BootFacts| [0, 7, 8, NUMBER, NUMBER + 1, NUMBER + 2].map(|at| boot.starts.contains(at));
     assert_eq!((boot.starts.current(), known(&boot)), (NUMBER, [true, true, false, true, false, false]));
     meta.db.execute_batch("UPDATE boot SET incarnation = incarnation + 1").unwrap();
     drop(meta);
@@ -448,7 +448,7 @@ fn a_commit_on_a_full_disk_changes_nothing_and_can_be_retried() {
     };
     meta.commit(&put([row(1, 10)])).unwrap();
     let pages: i64 = meta.db.query_row("PRAGMA page_count", [], |row| row.get(0)).unwrap();
-    let limit = |meta: &Meta, pages: i64| {
+    let limit = |meta: &MetaDb, pages: i64| {
         meta.db.query_row(&format!("PRAGMA max_page_count = {pages}"), [], |_| Ok(())).unwrap();
     };
     limit(&meta, pages + 1);
@@ -551,8 +551,8 @@ fn a_row_that_cannot_be_read_names_its_table() {
 
 #[test]
 fn bodies_cut_short_anywhere_are_refused() {
-    let bytes = |put: &dyn Fn(&mut Writer)| {
-        let mut out = Writer::versioned(0);
+    let bytes = |put: &dyn Fn(&mut RowWriter)| {
+        let mut out = RowWriter::versioned(0);
         put(&mut out);
         out.finish().split_off(1)
     };
@@ -579,7 +579,7 @@ fn bodies_cut_short_anywhere_are_refused() {
 #[test]
 fn overtaking_commits_follow_the_fields_that_earlier_releases_read() {
     let bytes = |staged: &StagedOffset| {
-        let mut out = Writer::versioned(0);
+        let mut out = RowWriter::versioned(0);
         body::put_staged(&mut out, staged);
         out.finish().split_off(1)
     };
@@ -587,7 +587,7 @@ fn overtaking_commits_follow_the_fields_that_earlier_releases_read() {
     let earlier = Some(EarlierCommit { order: 4, from: 2 });
     let later = Some(LaterCommit { order: 6, generation: 3, position: position(12, "plain") });
     for (earlier, later) in [(earlier, None), (None, later.clone()), (earlier, later)] {
-        let staged = StagedOffset { overtaken: Some(Box::new(Overtaken { earlier, later })), ..plain.clone() };
+        let staged = StagedOffset { overtaken: Some(Box::new(OvertakenOffset { earlier, later })), ..plain.clone() };
         assert!(bytes(&staged).starts_with(&bytes(&plain)));
         assert_eq!(body::staged(&bytes(&staged)), Some(staged));
     }
@@ -607,8 +607,8 @@ fn a_clients_user_follows_the_fields_that_earlier_releases_read() {
 fn history_rows_round_trip_and_start_with_the_bytes_of_an_empty_pending_markers_row() {
     use oncelog_engine::coordinator::history::HistoryRow;
     use oncelog_engine::history::WaitingRow;
-    let bytes = |put: &dyn Fn(&mut Writer)| {
-        let mut out = Writer::versioned(0);
+    let bytes = |put: &dyn Fn(&mut RowWriter)| {
+        let mut out = RowWriter::versioned(0);
         put(&mut out);
         out.finish().split_off(1)
     };
@@ -638,17 +638,17 @@ fn history_rows_round_trip_and_start_with_the_bytes_of_an_empty_pending_markers_
 
 /// Quotas with each kind of name, and a subscription.
 fn client_rows() -> Vec<(RowKey, RowValue)> {
-    use oncelog_engine::quota::{Entity, Name, Rates};
+    use oncelog_engine::quota::{EntityName, QuotaEntity, QuotaRates};
     let quota = |user, client_id, produce, fetch| {
-        (RowKey::Quota(Entity { user, client_id }), RowValue::Quota(Rates { produce, fetch }))
+        (RowKey::Quota(QuotaEntity { user, client_id }), RowValue::Quota(QuotaRates { produce, fetch }))
     };
     let configs = [("metrics", ""), ("interval.ms", "0100")].map(|(key, value)| (key.to_owned(), value.to_owned()));
-    let subscription = oncelog_engine::client_metrics::Subscription::of(configs.into()).unwrap();
+    let subscription = oncelog_engine::client_metrics::MetricsSubscription::of(configs.into()).unwrap();
     vec![
         (RowKey::Subscription("1e3".into()), RowValue::Subscription(Arc::new(subscription))),
-        quota(Name::Default, Name::Absent, Some(1), None),
-        quota(Name::Absent, Name::Default, None, Some(i64::MAX)),
-        quota(Name::Exactly("007".into()), Name::Exactly("a\0ü".into()), Some(2), Some(3)),
+        quota(EntityName::Default, EntityName::Absent, Some(1), None),
+        quota(EntityName::Absent, EntityName::Default, None, Some(i64::MAX)),
+        quota(EntityName::Exactly("007".into()), EntityName::Exactly("a\0ü".into()), Some(2), Some(3)),
     ]
 }
 
@@ -673,7 +673,7 @@ fn a_start_closes_the_files_to_other_users_and_the_first_credential_to_a_group_t
         let root = tempfile::tempdir().unwrap();
         let files = ["meta.db", "meta.db-wal"].map(|name| root.path().join(name));
         let modes = || files.each_ref().map(|file| file.metadata().unwrap().permissions().mode() & 0o777);
-        let restart = |meta: Meta| {
+        let restart = |meta: MetaDb| {
             drop(meta);
             for file in &files {
                 std::fs::set_permissions(file, PermissionsExt::from_mode(before)).unwrap();
@@ -723,15 +723,16 @@ fn an_unreadable_acl_or_credential_is_never_skipped() {
 }
 
 /// Opens a store, replays its old journal and starts a new one of `bytes`.
-fn start(root: &Path, bytes: u64) -> Result<(Meta, OpenedJournal), StoreError> {
+fn start(root: &Path, bytes: u64) -> Result<(MetaDb, OpenedJournal), StoreError> {
     let (mut meta, ..) = open(root)?;
     let (disk, id) = (Arc::clone(&meta.disk), uuid::Uuid::new_v4().as_u64_pair().1);
-    let started = crate::journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, id, bytes)?;
+    let started =
+        crate::journal::start(&disk, &DiskSpace::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, id, bytes)?;
     Ok((meta, started))
 }
 
 /// Commits through the journal, and returns whether the write-ahead log must be flushed instead.
-fn commit_through(journal: &mut Journal, meta: &mut Meta, rows: &Rows) -> bool {
+fn commit_through(journal: &mut Journal, meta: &mut MetaDb, rows: &ChangedRows) -> bool {
     meta.commit(rows).unwrap();
     journal.add_rows(meta.take_redo());
     let group = journal.next_frame().unwrap();
@@ -740,7 +741,7 @@ fn commit_through(journal: &mut Journal, meta: &mut Meta, rows: &Rows) -> bool {
     group.flushes_rows
 }
 
-fn lose_tail(meta: Meta, kept_bytes: u64) {
+fn lose_tail(meta: MetaDb, kept_bytes: u64) {
     let disk = Arc::clone(&meta.disk);
     drop(meta);
     disk.open(Path::new("meta.db-wal")).unwrap().truncate(kept_bytes).unwrap();
@@ -760,10 +761,10 @@ fn the_journal_restores_every_kind_of_change_that_the_log_lost() {
     let mut rows = every_row();
     rows.retain(|key, _| access_rows().into_iter().chain(client_rows()).all(|(access, _)| access != *key));
     rows.insert(RowKey::Topic(topic.id), RowValue::Topic(topic.encode()));
-    let (mut removed, mut unstaged) = (Rows::default(), Rows::default());
+    let (mut removed, mut unstaged) = (ChangedRows::default(), ChangedRows::default());
     rows.keys().for_each(|key| removed.put(key.clone(), None));
     unstaged.unstage(&"open".into());
-    for (last, kept) in [(Rows::default(), 0), (unstaged, 5), (removed, rows.len())] {
+    for (last, kept) in [(ChangedRows::default(), 0), (unstaged, 5), (removed, rows.len())] {
         let root = tempfile::tempdir().unwrap();
         let (mut meta, mut started) = start(root.path(), 1 << 20).unwrap();
         let mut lengths = Vec::new();
@@ -779,7 +780,7 @@ fn the_journal_restores_every_kind_of_change_that_the_log_lost() {
     }
 }
 
-fn decision(outcome: Outcome) -> Rows {
+fn decision(outcome: Outcome) -> ChangedRows {
     put([(RowKey::PendingMarkers(1), RowValue::PendingMarkers(markers(&[], outcome)))])
 }
 
@@ -820,7 +821,7 @@ fn credentials_stay_out_of_the_journal_and_their_loss_is_noticed() {
 
 #[test]
 fn the_version_is_5_exactly_while_a_journal_is_in_use() {
-    let ends: [fn(Meta, &Path); 3] = [
+    let ends: [fn(MetaDb, &Path); 3] = [
         |meta, _| Box::new(meta).close().unwrap(),
         |meta, root| {
             drop(meta);
@@ -837,7 +838,7 @@ fn the_version_is_5_exactly_while_a_journal_is_in_use() {
     ];
     for end in ends {
         let root = tempfile::tempdir().unwrap();
-        let state = |meta: &Meta| {
+        let state = |meta: &MetaDb| {
             let version: i64 = meta.db.query_row("PRAGMA user_version", [], |row| row.get(0)).unwrap();
             (version, FILES.map(|name| root.path().join(name).exists()))
         };
@@ -883,15 +884,15 @@ fn only_a_start_changes_the_format() {
 
 #[test]
 fn an_interrupted_wal_truncation_undoes_no_commit() {
-    use crate::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+    use crate::faults::{DiskFault, DiskFaultRule, DiskFaults, FaultyDisk, Operation};
     let (root, faults) = (tempfile::tempdir().unwrap(), DiskFaults::default());
     let disk: Arc<dyn Disk> = Arc::new(FaultyDisk::new(Arc::new(OsDisk::new(root.path()).unwrap()), faults.clone()));
-    let open = || Meta::open(&disk, root.path(), "cluster", 1_700_000_000_000).unwrap().0;
+    let open = || MetaDb::open(&disk, root.path(), "cluster", 1_700_000_000_000).unwrap().0;
     let mut meta = open();
     meta.commit(&decision(Outcome::Abort)).unwrap();
     let front = meta.wal_bytes().unwrap();
     meta.commit(&decision(Outcome::Commit)).unwrap();
-    faults.add(Rule::once(Operation::Sync, "meta.db-wal", DiskFault::Io));
+    faults.add(DiskFaultRule::once(Operation::Sync, "meta.db-wal", DiskFault::Io));
     assert!(Box::new(meta).close().is_err(), "the stop ends just before the truncation");
     disk.open(Path::new("meta.db-wal")).unwrap().truncate(front).unwrap();
     assert_eq!(open().load().unwrap().pending_markers[0].1.outcome, Outcome::Commit);
@@ -902,7 +903,7 @@ fn large_commits_do_not_make_the_write_ahead_log_long() {
     let dir = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(dir.path()).unwrap();
     for number in 0..=u8::MAX {
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         rows.put(RowKey::Group("g".into()), Some(RowValue::Group(vec![number; 128 << 10])));
         meta.commit(&rows).unwrap();
         meta.checkpoint_if_due(false).unwrap();
@@ -913,13 +914,13 @@ fn large_commits_do_not_make_the_write_ahead_log_long() {
 
 #[test]
 fn unfinished_transactions_share_the_table_of_decisions() {
-    use oncelog_engine::txn::lost::{AbortedBy, AbortedOffset, Stage, TxnRecords, UnfinishedTxn};
-    let replayed = Stage::Replayed { commit_wall_ms: 8, replayed_wall_ms: 9 };
+    use oncelog_engine::txn::lost::{AbortedBy, AbortedOffset, LostStage, TxnRecords, UnfinishedTxn};
+    let replayed = LostStage::Replayed { commit_wall_ms: 8, replayed_wall_ms: 9 };
     for stage in [
-        Stage::Restored,
-        Stage::Aborted(AbortedBy::Timeout),
-        Stage::Aborted(AbortedBy::Operator),
-        Stage::Lost { commit_wall_ms: 8 },
+        LostStage::Restored,
+        LostStage::Aborted(AbortedBy::Timeout),
+        LostStage::Aborted(AbortedBy::Operator),
+        LostStage::Lost { commit_wall_ms: 8 },
         replayed,
     ] {
         let txn = UnfinishedTxn {
@@ -935,7 +936,7 @@ fn unfinished_transactions_share_the_table_of_decisions() {
             ],
             stage,
         };
-        let mut out = Writer::versioned(0);
+        let mut out = RowWriter::versioned(0);
         body::put_unfinished(&mut out, &txn);
         let bytes = out.finish().split_off(1);
         assert!(matches!(body::owed(0, &bytes), Some(body::Owed::Unfinished(read)) if read == txn), "{stage:?}");
@@ -943,7 +944,7 @@ fn unfinished_transactions_share_the_table_of_decisions() {
 
         let key = OffsetKey { group: "g".into(), part: PartitionId(3) };
         let txn = UnfinishedTxn { offsets: vec![AbortedOffset { key, offset: 11, order: 12 }; 2], ..txn };
-        let mut out = Writer::versioned(0);
+        let mut out = RowWriter::versioned(0);
         body::put_unfinished(&mut out, &txn);
         let longer = out.finish().split_off(1);
         assert!(longer.starts_with(&bytes), "release 0.3.0 must find its fields in their places");

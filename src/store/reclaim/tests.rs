@@ -1,8 +1,8 @@
 use std::io::IoSlice;
 
 use super::*;
-use crate::Sizes;
-use crate::faults::{DiskFault, Operation, Rule};
+use crate::StoreSizes;
+use crate::faults::{DiskFault, DiskFaultRule, Operation};
 use crate::mem_disk::{MemDisk, PowerCut};
 use crate::os_disk::OsDisk;
 
@@ -22,7 +22,7 @@ fn fill(disk: &dyn Disk) -> Vec<u8> {
 }
 
 fn small_disk() -> MemDisk {
-    MemDisk::with_sizes(Sizes { reclaim_step_bytes: 1_024, ..Sizes::REAL })
+    MemDisk::with_sizes(StoreSizes { reclaim_step_bytes: 1_024, ..StoreSizes::REAL })
 }
 
 fn remove(disk: &dyn Disk) -> io::Result<()> {
@@ -30,7 +30,7 @@ fn remove(disk: &dyn Disk) -> io::Result<()> {
 }
 
 fn gently(disk: &dyn Disk, change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-    let held = Held::open(disk, Path::new(SEGMENT));
+    let held = HeldFile::open(disk, Path::new(SEGMENT));
     change().map(|()| held.hand_over())
 }
 
@@ -106,7 +106,7 @@ fn short_space_or_a_long_wait_frees_at_once_and_a_failed_flush_is_reported() {
     let disk = small_disk();
     fill(&disk);
     remove(&disk).unwrap();
-    disk.faults().add(Rule::once(Operation::Sync, "t-0", DiskFault::Io));
+    disk.faults().add(DiskFaultRule::once(Operation::Sync, "t-0", DiskFault::Io));
     assert!(matches!(disk.reclaimer().unwrap().step(&disk, 0, false), Err(StoreError::Broken(_))));
 }
 
@@ -119,7 +119,7 @@ fn segments_and_chunks_wait_from_a_quarter_of_a_step_on() {
         fill(&disk);
         disk.create_dir(Path::new(CHUNKS)).unwrap();
         disk.create(Path::new(name)).unwrap().write_at(&[IoSlice::new(&vec![7; bytes])], 0).unwrap();
-        let held = Held::open(&disk, Path::new(name));
+        let held = HeldFile::open(&disk, Path::new(name));
         disk.remove(Path::new(name)).unwrap();
         held.hand_over();
         assert_eq!(disk.reclaimer().unwrap().waiting_bytes() > 0, waits, "{name} of {bytes} bytes");
@@ -134,7 +134,7 @@ fn chunks_that_are_removed_together_wake_once_and_wait_from_then_on() {
     disk.create_dir(Path::new(CHUNKS)).unwrap();
     for name in ["chunks/1", "chunks/2", "chunks/3"].map(Path::new) {
         disk.create(name).unwrap().write_at(&[IoSlice::new(&[7; 2_048])], 0).unwrap();
-        let held = Held::open(&disk, name);
+        let held = HeldFile::open(&disk, name);
         disk.remove(name).unwrap();
         held.hand_over();
     }

@@ -1,4 +1,4 @@
-use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, RowKey, RowValue};
 
 use super::*;
 use crate::disk::File;
@@ -44,7 +44,7 @@ fn records_are_refused_from_the_low_threshold_until_the_high_one() {
     let disk = MemDisk::default();
     disk.set_capacity(1000);
     let limits = SpaceLimits { reserve_bytes: 0, low_bytes: Some(100), high_bytes: Some(300) };
-    let space = Space::new(Arc::new(disk.clone()), limits);
+    let space = DiskSpace::new(Arc::new(disk.clone()), limits);
     assert_eq!(space.level(), SpaceLevel::Ample, "before the first measurement");
     use SpaceLevel::{Ample, Low};
     let steps = [(0, Ample), (900, Ample), (901, Low), (900, Low), (701, Low), (700, Ample), (900, Ample), (1000, Low)];
@@ -61,7 +61,7 @@ fn records_are_refused_from_the_low_threshold_until_the_high_one() {
     }
     let disk = MemDisk::default();
     disk.set_capacity(0);
-    let space = Space::new(Arc::new(disk), SpaceLimits::OFF);
+    let space = DiskSpace::new(Arc::new(disk), SpaceLimits::OFF);
     assert_eq!(space.measure().unwrap().level, Ample, "never, if it is turned off");
 }
 
@@ -70,7 +70,7 @@ fn the_reserve_is_fully_written_spent_once_and_renewed() {
     let disk = MemDisk::default();
     disk.set_capacity(1000 * KIB);
     let limits = SpaceLimits { reserve_bytes: 4 * KIB, low_bytes: Some(KIB), high_bytes: Some(2 * KIB) };
-    let space = Space::new(Arc::new(disk.clone()), limits);
+    let space = DiskSpace::new(Arc::new(disk.clone()), limits);
     assert!(!space.spend_reserve().unwrap(), "there is none yet");
     assert!(!renewed(&space), "nothing was measured yet");
     space.measure().unwrap();
@@ -90,7 +90,7 @@ fn the_reserve_is_fully_written_spent_once_and_renewed() {
     assert!(renewed(&space));
     assert!(space.alarms().is_empty());
     // The next process finds the reserve.
-    let next = Space::new(Arc::new(disk), limits);
+    let next = DiskSpace::new(Arc::new(disk), limits);
     assert!(next.spend_reserve().unwrap());
 }
 
@@ -99,16 +99,16 @@ fn a_missing_reserve_is_reported_until_it_is_created() {
     let disk = MemDisk::default();
     disk.set_capacity(1000 * KIB);
     let limits = SpaceLimits { reserve_bytes: 4 * KIB, low_bytes: Some(KIB), high_bytes: Some(2 * KIB) };
-    let space = Space::new(Arc::new(disk.clone()), limits);
+    let space = DiskSpace::new(Arc::new(disk.clone()), limits);
     space.measure().unwrap();
     assert!(space.alarms().is_empty(), "the reserve is about to be created");
     assert!(renewed(&space) && space.spend_reserve().unwrap());
     write(&disk, "a", 995 * KIB).unwrap();
-    let next = Space::new(Arc::new(disk.clone()), limits);
+    let next = DiskSpace::new(Arc::new(disk.clone()), limits);
     next.measure().unwrap();
     let alarms = next.alarms();
     assert!(next.level() == SpaceLevel::Ample && alarms.len() == 1 && alarms[0].contains(RESERVE), "{alarms:?}");
-    let without = Space::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 0, ..limits });
+    let without = DiskSpace::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 0, ..limits });
     without.measure().unwrap();
     assert!(without.alarms().is_empty(), "none is wanted");
     disk.remove(Path::new("a")).unwrap();
@@ -116,7 +116,7 @@ fn a_missing_reserve_is_reported_until_it_is_created() {
     assert!(renewed(&next) && next.alarms().is_empty());
 }
 
-fn renewed(space: &Space) -> bool {
+fn renewed(space: &DiskSpace) -> bool {
     match space.renew_reserve(&|| false).unwrap() {
         ReserveRenewal::Created => true,
         ReserveRenewal::NotDue | ReserveRenewal::Interrupted => false,
@@ -126,19 +126,19 @@ fn renewed(space: &Space) -> bool {
 
 #[test]
 fn a_partial_reserve_is_removed() {
-    use crate::faults::{DiskFault, Operation, Rule};
+    use crate::faults::{DiskFault, DiskFaultRule, Operation};
     for (operation, after) in [(Operation::Write, 1), (Operation::Sync, 0), (Operation::Rename, 0)] {
         let disk = MemDisk::default();
         let limits = SpaceLimits { reserve_bytes: 4 * MIB, ..SpaceLimits::OFF };
-        let space = Space::new(Arc::new(disk.clone()), limits);
+        let space = DiskSpace::new(Arc::new(disk.clone()), limits);
         space.measure().unwrap();
-        disk.faults().add(Rule { after, ..Rule::once(operation, "", DiskFault::NoSpace) });
+        disk.faults().add(DiskFaultRule { after, ..DiskFaultRule::once(operation, "", DiskFault::NoSpace) });
         assert!(matches!(space.renew_reserve(&|| false), Ok(ReserveRenewal::Failed(_))));
         assert_eq!(disk.used_bytes(), 0, "{operation:?}");
         assert!(renewed(&space));
         // A failed directory flush affects all files, so it is fatal.
         assert!(space.spend_reserve().unwrap());
-        disk.faults().add(Rule { after: 4, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
+        disk.faults().add(DiskFaultRule { after: 4, ..DiskFaultRule::once(Operation::Sync, "", DiskFault::Io) });
         assert!(matches!(space.renew_reserve(&|| false), Err(StoreError::Broken(_))));
     }
 }
@@ -148,7 +148,7 @@ fn a_stop_waits_for_one_part_of_the_reserve() {
     use crate::faults::Operation::{Create, Remove, Sync, Write};
     for parts in [0, 1, 3] {
         let disk = MemDisk::default();
-        let space = Space::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 4 * MIB, ..SpaceLimits::OFF });
+        let space = DiskSpace::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 4 * MIB, ..SpaceLimits::OFF });
         space.measure().unwrap();
         disk.faults().start_recording();
         let renewal = space.renew_reserve(&|| disk.used_bytes() >= parts as u64 * MIB);
@@ -164,7 +164,7 @@ fn an_unfinished_or_small_reserve_is_replaced() {
     let disk = MemDisk::default();
     write(&disk, "reserve.bin.tmp", KIB).unwrap();
     write(&disk, RESERVE, KIB).unwrap();
-    let space = Space::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 4 * KIB, ..SpaceLimits::OFF });
+    let space = DiskSpace::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 4 * KIB, ..SpaceLimits::OFF });
     assert_eq!(disk.used_bytes(), KIB);
     space.measure().unwrap();
     assert!(renewed(&space) && !renewed(&space));
@@ -175,7 +175,7 @@ fn an_unfinished_or_small_reserve_is_replaced() {
 struct Writing(MemDisk, u64, u64);
 
 impl CoordinatorStore for Writing {
-    fn commit(&mut self, _: &Rows) -> Result<u64, StoreError> {
+    fn commit(&mut self, _: &ChangedRows) -> Result<u64, StoreError> {
         write(&self.0, &format!("commit-{}", self.1), self.2).map_err(|e| StoreError::from_write("commit", &e))?;
         self.1 += 1;
         Ok(self.1)
@@ -199,13 +199,13 @@ fn a_commit_on_a_full_disk_is_retried_once_with_the_reserve() {
     let disk = MemDisk::default();
     disk.set_capacity(1000 * KIB);
     let space =
-        Arc::new(Space::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 2 * KIB, ..SpaceLimits::OFF }));
+        Arc::new(DiskSpace::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 2 * KIB, ..SpaceLimits::OFF }));
     space.measure().unwrap();
     assert!(renewed(&space));
     let mut store =
         StoreWithReserve::new(Box::new(Writing(disk.clone(), 0, KIB)), Arc::clone(&space), Box::new(|| false));
     write(&disk, "a", 998 * KIB).unwrap();
-    let (mut decision, mut counters) = (Rows::default(), Rows::default());
+    let (mut decision, mut counters) = (ChangedRows::default(), ChangedRows::default());
     decision.put(RowKey::PendingMarkers(1), None);
     counters
         .put(RowKey::IdCounters, Some(RowValue::IdCounters(oncelog_engine::coordinator::rows::IdCounters::default())));
@@ -227,13 +227,15 @@ fn access_can_be_revoked_on_a_full_disk() {
     ] {
         let disk = MemDisk::default();
         disk.set_capacity(1000 * KIB);
-        let space =
-            Arc::new(Space::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 2 * KIB, ..SpaceLimits::OFF }));
+        let space = Arc::new(DiskSpace::new(
+            Arc::new(disk.clone()),
+            SpaceLimits { reserve_bytes: 2 * KIB, ..SpaceLimits::OFF },
+        ));
         space.measure().unwrap();
         assert!(renewed(&space));
         write(&disk, "a", 998 * KIB).unwrap();
         let mut store = StoreWithReserve::new(Box::new(Writing(disk, 0, KIB)), Arc::clone(&space), Box::new(|| false));
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         rows.put(key, Some(value));
         assert_eq!((store.commit(&rows).unwrap(), space.times_spent()), (1, 1));
     }
@@ -247,7 +249,7 @@ struct Looping {
 }
 
 impl CoordinatorStore for Looping {
-    fn commit(&mut self, _: &Rows) -> Result<u64, StoreError> {
+    fn commit(&mut self, _: &ChangedRows) -> Result<u64, StoreError> {
         self.free = self.free.checked_sub(1).ok_or_else(|| StoreError::Full("commit".to_owned()))?;
         self.written += 1;
         Ok(self.written)
@@ -275,7 +277,7 @@ impl CoordinatorStore for Looping {
 #[test]
 fn a_full_disk_reuses_the_wal_unless_a_backup_is_copying_it() {
     let disk = MemDisk::default();
-    let space = Arc::new(Space::new(Arc::new(disk), SpaceLimits { reserve_bytes: KIB, ..SpaceLimits::OFF }));
+    let space = Arc::new(DiskSpace::new(Arc::new(disk), SpaceLimits { reserve_bytes: KIB, ..SpaceLimits::OFF }));
     space.measure().unwrap();
     assert!(renewed(&space));
     let copied = Arc::new(AtomicBool::new(false));
@@ -283,7 +285,7 @@ fn a_full_disk_reuses_the_wal_unless_a_backup_is_copying_it() {
     let looping = Looping { written: 0, free: 3, length: 3 };
     let mut store =
         StoreWithReserve::new(Box::new(looping), Arc::clone(&space), Box::new(move || pinned.load(Ordering::Relaxed)));
-    let rows = Rows::default();
+    let rows = ChangedRows::default();
     for n in 1..=9 {
         assert_eq!(store.commit(&rows).unwrap(), n);
     }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use oncelog_clock::Clock;
-use oncelog_engine::log::loss::{Certainty, GapSize, LossNote};
+use oncelog_engine::log::loss::{EndCertainty, GapSize, LossNote};
 
 use super::lost_ends::topics_in;
 
@@ -39,7 +39,7 @@ impl GapOptions {
     }
 }
 
-pub fn effect_on_offsets(size: GapSize, ends: Certainty) -> String {
+pub fn effect_on_offsets(size: GapSize, ends: EndCertainty) -> String {
     const CERTAIN: &str = "The end offsets before the restore are known, and new records continue after them.";
     let gaps = match (size, ends) {
         (GapSize::NoGap, _) => {
@@ -50,11 +50,11 @@ pub fn effect_on_offsets(size: GapSize, ends: Certainty) -> String {
         (GapSize::Offsets(offsets), _) => {
             format!("New records follow a gap of {offsets} offsets, or the old end offset if that is known and higher.")
         }
-        (GapSize::Automatic, Certainty::Certain) => CERTAIN.to_owned(),
-        (GapSize::Automatic, Certainty::Partial) => {
+        (GapSize::Automatic, EndCertainty::Certain) => CERTAIN.to_owned(),
+        (GapSize::Automatic, EndCertainty::Partial) => {
             format!("{CERTAIN} An unknown end, as of a topic that had been deleted, gets an estimate.")
         }
-        (GapSize::Automatic, Certainty::Estimated) => {
+        (GapSize::Automatic, EndCertainty::Estimated) => {
             "New records follow a gap of unused offsets. Its size is an estimate, and --gap sets another.".to_owned()
         }
     };

@@ -9,7 +9,7 @@ use oncelog_engine::log::loss::LossNote;
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_store::disk::Disk;
 use oncelog_store::log::{is_partition, last_write};
-use oncelog_store::meta::{Birth, InspectedMeta};
+use oncelog_store::meta::{InspectedMeta, MetaOrigin};
 use oncelog_store::os_disk::OsDisk;
 use oncelog_store::restored;
 
@@ -47,7 +47,7 @@ pub(super) fn add_lost_ends(note: &mut LossNote, backup: &Path, data_dir: &Path)
     if is_latest
         && old.boot.clean
         && old.refused.is_none()
-        && old.birth != Birth::Copied
+        && old.birth != MetaOrigin::Copied
         && let Some(saved) = OsDisk::read_only(backup).ok().and_then(|disk| inspect(backup, &disk))
         && saved.boot.cluster_id == old.boot.cluster_id
         && saved.boot.starts.previous().is_some_and(|start| old.boot.starts.is_earlier(start))

@@ -3,11 +3,11 @@
 use std::io;
 use std::path::Path;
 
-use oncelog_engine::log::loss::{Certainty, LossNote};
+use oncelog_engine::log::loss::{EndCertainty, LossNote};
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::names::{CACHE, META};
 use oncelog_store::os_disk::OsDisk;
-use oncelog_store::restored::{self, Completeness};
+use oncelog_store::restored::{self, RestoreCompleteness};
 
 use super::gaps::{GapOptions, effect_on_offsets};
 use super::restore::give_note_to_owner;
@@ -37,8 +37,8 @@ pub fn mark_restored(gaps: &GapOptions, root: &Path) -> Result<String, String> {
         note.take_over(&earlier);
     }
     mark(root, &note)?;
-    let effect = effect_on_clients(Completeness::MayLackWrites);
-    Ok(format!("{label} is marked as restored. {effect}\n{}\n", effect_on_offsets(note.size, Certainty::Estimated)))
+    let effect = effect_on_clients(RestoreCompleteness::MayLackWrites);
+    Ok(format!("{label} is marked as restored. {effect}\n{}\n", effect_on_offsets(note.size, EndCertainty::Estimated)))
 }
 
 /// Has the next startup on `root` fence all clients, and leave gaps in the offsets.
@@ -50,15 +50,15 @@ pub fn mark(root: &Path, note: &LossNote) -> Result<(), String> {
 }
 
 /// Returns what the flag `--final` declares.
-pub fn declared(is_final: bool) -> Completeness {
-    if is_final { Completeness::Final } else { Completeness::MayLackWrites }
+pub fn declared(is_final: bool) -> RestoreCompleteness {
+    if is_final { RestoreCompleteness::Final } else { RestoreCompleteness::MayLackWrites }
 }
 
 /// Says which of the two a command has done.
-pub fn effect_on_clients(completeness: Completeness) -> &'static str {
+pub fn effect_on_clients(completeness: RestoreCompleteness) -> &'static str {
     match completeness {
-        Completeness::Final => "The move is final, so nobody is fenced: clients continue as after a restart.",
-        Completeness::MayLackWrites => {
+        RestoreCompleteness::Final => "The move is final, so nobody is fenced: clients continue as after a restart.",
+        RestoreCompleteness::MayLackWrites => {
             "The next start aborts all open transactions, fences all transactional producers and makes all group \
              members rejoin."
         }

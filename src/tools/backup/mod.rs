@@ -29,7 +29,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 
 use oncelog_admin_api::{BackupLease, BackupStart};
 use oncelog_clock::Clock;
-use oncelog_cluster::Exported;
+use oncelog_cluster::ExportedBackup;
 use oncelog_engine::SortedSet;
 use oncelog_engine::log::segments::{FileKind, file_name};
 use oncelog_store::disk::Disk;
@@ -38,7 +38,7 @@ use oncelog_store::names::{InBackup, META, META_WAL, PROVEN_END_SUFFIX, root_fil
 use oncelog_store::os_disk::OsDisk;
 
 use crate::size;
-use crate::verify::{Verified, read_all};
+use crate::verify::{VerifiedBackup, read_all};
 pub use gaps::GapOptions;
 pub use gaps::effect_on_offsets;
 pub use lease::AdminAccess;
@@ -97,7 +97,7 @@ pub fn backup(
     apply_truncations(&held, &backup_dir.disk, &mut manifest)?;
     manifest.files.append(&mut record_ends(&begun, &held, &backup_dir.disk)?);
     // The broker is not held up by this, and the copy is what a restore will depend on.
-    let Verified { damage, totals } = read_all(backup_dir.root())?;
+    let VerifiedBackup { damage, totals } = read_all(backup_dir.root())?;
     let damage = damage.join("\n");
     if interrupted.load(Ordering::Relaxed) {
         return Err("interrupted".to_owned());
@@ -127,8 +127,8 @@ pub fn backup(
 /// Makes a backup of the files that `export` writes, and verifies it. Returns their size too. A failure leaves no backup.
 pub fn create(
     target: &Path,
-    export: impl FnOnce(&dyn Disk) -> Result<Exported, String>,
-) -> Result<(Exported, u64), String> {
+    export: impl FnOnce(&dyn Disk) -> Result<ExportedBackup, String>,
+) -> Result<(ExportedBackup, u64), String> {
     let backup_dir = BackupDir::create(target)?;
     let exported = export(&backup_dir.disk)?;
     let dirs: SortedSet<&str> = exported.paths.iter().filter_map(|path| Some(path.split_once('/')?.0)).collect();

@@ -13,7 +13,7 @@ use oncelog_store::names::{
     DAMAGE_DIR, LOCK, LOSS_NOTES, RESTORE_UNFINISHED, is_damage_file, partition_file, root_file,
 };
 use oncelog_store::os_disk::OsDisk;
-use oncelog_store::restored::{Completeness, path_of};
+use oncelog_store::restored::{RestoreCompleteness, path_of};
 
 use super::copy::{CancelCheck, copy, create_as_private, sync};
 use super::destination::{OldFiles, refuse_backup};
@@ -24,7 +24,7 @@ use super::mark::{declared, effect_on_clients, mark};
 use super::staging::Staging;
 use super::{META, META_WAL, interruptible, print_progress};
 use crate::size;
-use crate::verify::{Verified, read_all};
+use crate::verify::{VerifiedBackup, read_all};
 
 /// The options of `oncelog restore`.
 #[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
@@ -62,7 +62,7 @@ pub fn restore(options: &RestoreOptions, data_dir: &Path) -> Result<String, Stri
     };
     check(&from, &manifest, old, &stop)?;
     // A checksum in the manifest only proves that a file is as it was copied, and it may have been damaged by then.
-    let Verified { damage, totals } = read_all(backup)?;
+    let VerifiedBackup { damage, totals } = read_all(backup)?;
     let damage = damage.join("\n");
     stop()?;
     if !damage.is_empty() {
@@ -81,7 +81,7 @@ pub fn restore(options: &RestoreOptions, data_dir: &Path) -> Result<String, Stri
     let has_old_data = [META, RESTORE_UNFINISHED].iter().any(|name| data_dir.join(name).exists());
     let old_data = OldFiles::find(&to, data_dir, backup, &manifest, old)?;
     let mut effects = effect_on_clients(completeness).to_owned();
-    let note = (completeness == Completeness::MayLackWrites).then(|| {
+    let note = (completeness == RestoreCompleteness::MayLackWrites).then(|| {
         let mut note = LossNote { since_wall_ms: Some(manifest.moment_unix_ms), ..options.gaps.note() };
         add_lost_ends(&mut note, backup, data_dir);
         effects = format!("{effects}\n{}", effect_on_offsets(note.size, note.certainty()));
@@ -160,14 +160,14 @@ fn nothing_replaced(data_dir: &Path) -> String {
 }
 
 /// A damaged backup may only be restored into an empty directory, for a repair.
-fn tolerate(damage: &str, old: OldData, completeness: Completeness) -> Result<(), String> {
+fn tolerate(damage: &str, old: OldData, completeness: RestoreCompleteness) -> Result<(), String> {
     if old == OldData::Replace {
         return Err(format!(
             "the backup is damaged, so nothing was removed:\n{damage}\nRestore it into an empty directory with --even-damaged, and run \
              `oncelog repair` there"
         ));
     }
-    if completeness == Completeness::Final {
+    if completeness == RestoreCompleteness::Final {
         return Err(format!("the backup is damaged, so the move cannot be final:\n{damage}\nLeave out --final"));
     }
     print_progress(&format!("the backup is damaged, so run `oncelog repair` afterwards:\n{damage}"));

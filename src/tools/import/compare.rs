@@ -7,15 +7,15 @@ use bytes::Bytes;
 
 use oncelog_client::{ClientError, decompress};
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
-use oncelog_engine::batch::contents::{Contents, StoredRecord};
+use oncelog_engine::batch::BatchHeader;
+use oncelog_engine::batch::contents::{BatchContents, StoredRecord};
 
 /// A comparison ends after this many differences.
 pub(super) const MAX_DIFFERENCES: usize = 5;
 /// A batch begins with its base offset, length and leader epoch. The copy may have a higher epoch.
 const FRONT_BYTES: usize = 16;
 
-pub(super) type Batch = (Header, Bytes);
+pub(super) type Batch = (BatchHeader, Bytes);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Side {
@@ -152,7 +152,7 @@ impl Comparison {
         }
     }
 
-    fn count_same(&mut self, header: &Header, count: i32) {
+    fn count_same(&mut self, header: &BatchHeader, count: i32) {
         if !header.is_control() {
             self.same += u64::try_from(count).unwrap_or(0);
         }
@@ -172,13 +172,13 @@ impl Pending {
 
 /// A decompressed batch.
 struct Opened<'a> {
-    header: &'a Header,
-    contents: Contents<'a>,
+    header: &'a BatchHeader,
+    contents: BatchContents<'a>,
 }
 
 /// A record, with the header of its batch.
 struct Written<'a> {
-    header: &'a Header,
+    header: &'a BatchHeader,
     record: StoredRecord<'a>,
 }
 

@@ -6,12 +6,12 @@ use std::time::Duration;
 use oncelog_client::{Isolation, OffsetSpec, PartitionName, TransactionDetails};
 use oncelog_config::Config;
 use oncelog_engine::coordinator::OffsetKey;
-use oncelog_engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, PartitionRow, RowKey, RowValue};
 use oncelog_engine::{Offset, SortedMap, SortedSet};
 
 use super::failure::Failure;
 use super::passes::{Copier, Depth};
-use super::source_rows::{self, State, listed};
+use super::source_rows::{self, SourceState, listed};
 use super::target::end_of;
 use crate::size;
 
@@ -47,7 +47,7 @@ pub(super) async fn run(mut copier: Copier<'_>, config: &Config, even_active: bo
     let epochs = copier.copied.values().map(|copied| copied.epoch).chain(positions.map(|it| it.leader_epoch));
     let highest = epochs.max().unwrap_or(0);
     // The topics follow these defaults where the source has the same.
-    let mut rows = Rows::default();
+    let mut rows = ChangedRows::default();
     for (key, value) in config.lifetimes() {
         rows.put(RowKey::Lifetime(key), Some(RowValue::Lifetime(value)));
     }
@@ -56,10 +56,10 @@ pub(super) async fn run(mut copier: Copier<'_>, config: &Config, even_active: bo
     Ok(report)
 }
 
-async fn read_state(copier: &mut Copier<'_>, config: &Config) -> Result<State, Failure> {
+async fn read_state(copier: &mut Copier<'_>, config: &Config) -> Result<SourceState, Failure> {
     let mut retries = copier.retries();
     loop {
-        match Box::pin(State::read(&mut copier.source, copier.selection, config)).await {
+        match Box::pin(SourceState::read(&mut copier.source, copier.selection, config)).await {
             Ok(state) => return Ok(state),
             Err(failure) => retries.wait(failure, &copier.display).await?,
         }
@@ -67,7 +67,7 @@ async fn read_state(copier: &mut Copier<'_>, config: &Config) -> Result<State, F
 }
 
 /// Names what the second of two answers lacks. It was deleted in between, or that answer was not complete.
-fn vanished(before: &State, state: &State) -> Vec<String> {
+fn vanished(before: &SourceState, state: &SourceState) -> Vec<String> {
     let groups = before.groups.keys().filter(|name| !state.groups.contains_key(*name));
     let mut found: Vec<String> = groups.map(|name| format!("the group {name} is no longer listed")).collect();
     let ids: SortedSet<&str> = state.transactions.iter().map(|it| it.id.as_str()).collect();
@@ -82,7 +82,7 @@ fn vanished(before: &State, state: &State) -> Vec<String> {
     found
 }
 
-fn activity(copier: &Copier<'_>, before: &State, state: &State) -> Vec<String> {
+fn activity(copier: &Copier<'_>, before: &SourceState, state: &SourceState) -> Vec<String> {
     let ids: SortedMap<i64, &str> = state.transactions.iter().map(|it| (it.producer.id, it.id.as_str())).collect();
     let producer = |id: i64| match (id, ids.get(&id)) {
         (..0, _) => "a producer without an id".to_owned(),
@@ -128,7 +128,7 @@ fn activity(copier: &Copier<'_>, before: &State, state: &State) -> Vec<String> {
 }
 
 /// Stores the state and the log starts in one commit, and returns its rows.
-fn store(copier: &mut Copier<'_>, state: &State) -> Result<Rows, Failure> {
+fn store(copier: &mut Copier<'_>, state: &SourceState) -> Result<ChangedRows, Failure> {
     let target = &mut copier.target;
     target.reserve_producer_id(state.transactions.iter().map(|it| it.producer.id).max().unwrap_or(0))?;
     let mut rows = state.rows(&target.stored()?, &target.catalog, copier.selection, copier.clock.now().wall_ms);
@@ -141,7 +141,7 @@ fn store(copier: &mut Copier<'_>, state: &State) -> Result<Rows, Failure> {
 }
 
 /// Reads `meta.db` back, and compares it with the rows that it must have and with the source's ends of this moment.
-async fn differences(copier: &mut Copier<'_>, rows: &Rows) -> Result<Vec<String>, Failure> {
+async fn differences(copier: &mut Copier<'_>, rows: &ChangedRows) -> Result<Vec<String>, Failure> {
     let stored = copier.target.stored()?;
     let written = rows.changes().filter(|(key, value)| value.is_some() && !matches!(key, RowKey::Part(_)));
     let is_same = |(OffsetKey { group, part }, offset): &(OffsetKey, _)| matches!(rows.get(&RowKey::Offset(group.clone(), *part)), Some(RowValue::Offset(it)) if it == offset);
@@ -171,7 +171,7 @@ fn difference(copy: Option<Offset>, source: Option<Offset>) -> Option<String> {
     }
 }
 
-fn report(copier: &Copier<'_>, state: &State, config: &Config) -> Result<String, Failure> {
+fn report(copier: &Copier<'_>, state: &SourceState, config: &Config) -> Result<String, Failure> {
     let stored = copier.target.stored()?;
     let groups: SortedSet<_> = stored
         .offsets

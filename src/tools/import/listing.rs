@@ -3,7 +3,7 @@
 //! A broker that has just started, or that lags behind its controller, answers Metadata without an error and with less than
 //! there is. So an absence counts only when all brokers of the same cluster agree on it.
 
-use oncelog_client::{ClientError, Cluster, ListedTopic, Listing, Recipient};
+use oncelog_client::{ClientError, ClusterClient, ListedTopic, RequestRecipient, TopicListing};
 use oncelog_engine::SortedMap;
 use oncelog_engine::catalog::{Topic, check_name, is_internal};
 
@@ -41,16 +41,16 @@ impl Obsolete {
 
 /// Returns the selected topics of the cluster with this id.
 pub(super) async fn selected(
-    source: &mut Cluster,
+    source: &mut ClusterClient,
     cluster_id: &str,
     selection: &ImportSelection,
     asked: Asked,
 ) -> Result<Selected, Failure> {
-    let first = source.listing(&Recipient::AnyBroker).await?;
+    let first = source.listing(&RequestRecipient::AnyBroker).await?;
     let others = if asked == Asked::AllBrokers { first.brokers.clone() } else { Vec::new() };
     let topics = select(first, cluster_id, selection)?;
     for broker in others {
-        let theirs = select(source.listing(&Recipient::Node(broker)).await?, cluster_id, selection)?;
+        let theirs = select(source.listing(&RequestRecipient::Node(broker)).await?, cluster_id, selection)?;
         let shape = |topic: &ListedTopic| (topic.id, topic.topic.partitions.len());
         let differs = |name: &&String| topics.get(*name).map(shape) != theirs.get(*name).map(shape);
         if let Some(name) = topics.keys().chain(theirs.keys()).find(differs) {
@@ -63,7 +63,7 @@ pub(super) async fn selected(
     Ok(topics)
 }
 
-fn select(listing: Listing, cluster_id: &str, selection: &ImportSelection) -> Result<Selected, Failure> {
+fn select(listing: TopicListing, cluster_id: &str, selection: &ImportSelection) -> Result<Selected, Failure> {
     match listing.cluster_id {
         Some(id) if id == cluster_id => {}
         Some(id) => return Err(Failure::Final(format!("--from was the cluster {cluster_id}, and is now {id}"))),
@@ -114,7 +114,7 @@ pub(super) fn obsolete(
 }
 
 /// A list of all topics also lacks those that the user may not describe any more. Only a request by name tells which it is.
-pub(super) async fn confirm_deleted(source: &mut Cluster, name: &str) -> Result<(), Failure> {
+pub(super) async fn confirm_deleted(source: &mut ClusterClient, name: &str) -> Result<(), Failure> {
     match source.has_topic(name).await.map_err(Failure::needing(format!("Describe on the topic {name}")))? {
         true => Err(Failure::Unsure(format!("it has the topic {name}, and does not list it"))),
         false => Ok(()),
@@ -124,7 +124,7 @@ pub(super) async fn confirm_deleted(source: &mut Cluster, name: &str) -> Result<
 /// Fails if the source stores a selected topic that it hides from the user. Metadata leaves such a topic out, and only
 /// DescribeLogDirs names it. Returns false if the source does not answer that request for this user.
 pub(super) async fn require_visible(
-    source: &mut Cluster,
+    source: &mut ClusterClient,
     topics: &Selected,
     selection: &ImportSelection,
 ) -> Result<bool, Failure> {
@@ -140,8 +140,8 @@ pub(super) async fn require_visible(
 }
 
 /// Fails while some groups or transactional ids have no coordinator. No broker lists those, and none reports an error.
-pub(super) async fn require_coordinators(source: &mut Cluster) -> Result<(), Failure> {
-    let topics = source.listing(&Recipient::AnyBroker).await?.topics;
+pub(super) async fn require_coordinators(source: &mut ClusterClient) -> Result<(), Failure> {
+    let topics = source.listing(&RequestRecipient::AnyBroker).await?.topics;
     let has_no_leader = |listed: &&ListedTopic| listed.topic.partitions.iter().any(|partition| partition.leader < 0);
     match topics.iter().filter(|listed| listed.topic.internal || is_internal(&listed.topic.name)).find(has_no_leader) {
         Some(listed) => Err(Failure::Unsure(format!("a partition of {} has no leader", listed.topic.name))),

@@ -9,16 +9,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use oncelog_engine::batch::remains::{gap, gaps};
-use oncelog_engine::batch::{self, Header, marker};
+use oncelog_engine::batch::{self, BatchHeader, marker};
 use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use oncelog_engine::log::restore_gaps::MAX_GAP_OFFSETS;
-use oncelog_engine::log::scan::{Tail, check_shape, check_sum};
+use oncelog_engine::log::scan::{CrashTail, check_shape, check_sum};
 use oncelog_engine::log::{Incarnations, SegmentSettings};
-use oncelog_engine::partition::{Aborted, OpenTransaction, Partition};
+use oncelog_engine::partition::{AbortedTxn, OpenTransaction, PartitionState};
 use oncelog_engine::{Now, Offset, SortedSet};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
-use oncelog_store::log::{Log, LogFacts, LogReader, Replay};
+use oncelog_store::log::{Log, LogFacts, LogReader, LogVisitor};
 
 /// The producers of this many last batches are remembered, and those with an open transaction. That bounds the memory
 /// for a log that has had millions.
@@ -34,7 +34,7 @@ const UNWRITTEN: SegmentSettings = SegmentSettings {
 
 /// The whole batches of a Fetch response, whose checksums are verified.
 #[derive(Default)]
-pub(super) struct Fetched(Vec<(Header, Bytes)>);
+pub(super) struct Fetched(Vec<(BatchHeader, Bytes)>);
 
 impl Fetched {
     /// The error is a predicate about the partition.
@@ -47,7 +47,7 @@ impl Fetched {
                     "has records in the format of Kafka 0.10 or earlier: copy its topic with a client".to_owned()
                 );
             }
-            let Some(header) = Header::read(&bytes) else { break };
+            let Some(header) = BatchHeader::read(&bytes) else { break };
             let damaged = || format!("has a damaged batch at offset {}", header.base_offset);
             let size = check_shape(&header, u64::MAX).map_err(|_| damaged())?;
             if size > bytes.len() {
@@ -59,7 +59,7 @@ impl Fetched {
             if marker::is_placeholder(&header, &batch) {
                 // The source's log does not have this marker, so the copy gets a gap.
                 let empty = gap(&(header.base_offset..reached), header.leader_epoch, -1);
-                batches.push((Header::read(&empty).ok_or_else(damaged)?, empty.into()));
+                batches.push((BatchHeader::read(&empty).ok_or_else(damaged)?, empty.into()));
             } else {
                 batches.push((header, batch));
             }
@@ -71,7 +71,7 @@ impl Fetched {
         self.0.last().map(|(header, _)| header.next_offset())
     }
 
-    pub(super) fn into_batches(self) -> Vec<(Header, Bytes)> {
+    pub(super) fn into_batches(self) -> Vec<(BatchHeader, Bytes)> {
         self.0
     }
 
@@ -87,7 +87,7 @@ impl Fetched {
     pub(super) fn is_compacted(&self, from: Offset) -> bool {
         let mut new = self.0.iter().map(|(header, _)| header).filter(|header| header.next_offset() > from);
         let is_whole =
-            |next: Offset, header: &Header| header.base_offset <= next && header.count > header.last_offset_delta;
+            |next: Offset, header: &BatchHeader| header.base_offset <= next && header.count > header.last_offset_delta;
         new.try_fold(from, |next, header| is_whole(next, header).then(|| header.next_offset())).is_none()
     }
 
@@ -108,16 +108,16 @@ pub(super) struct LogCopy {
 
 /// Its monotonic clock counts batches.
 struct Producers {
-    state: Partition,
+    state: PartitionState,
     now: Now,
 }
 
-impl Replay for Producers {
+impl LogVisitor for Producers {
     fn snapshot(&mut self, bytes: &[u8]) -> bool {
         self.state.restore(bytes, self.now).is_ok()
     }
 
-    fn batch(&mut self, header: &Header, control: Option<&[u8]>) -> Option<Aborted> {
+    fn batch(&mut self, header: &BatchHeader, control: Option<&[u8]>) -> Option<AbortedTxn> {
         self.now.mono_ms += 1;
         if self.now.mono_ms % REMEMBERED_BATCHES == 0 && self.state.producer_count() as i64 > REMEMBERED_BATCHES {
             self.state.expire(self.now, REMEMBERED_BATCHES);
@@ -128,7 +128,7 @@ impl Replay for Producers {
 
 /// Opens a finished copy for reading. `disk` must keep the changes of recovery in memory.
 pub(super) fn reader(disk: &Arc<dyn Disk>, dir: &Path, facts: LogFacts<'_>) -> Result<LogReader, StoreError> {
-    let state = Partition::new(facts.log_start, facts.log_start);
+    let state = PartitionState::new(facts.log_start, facts.log_start);
     let mut producers = Producers { state, now: Now { mono_ms: 0, wall_ms: 0 } };
     let (log, _) = Log::open(Arc::clone(disk), dir, UNWRITTEN, facts, &mut producers)?;
     Ok(log.reader())
@@ -145,9 +145,9 @@ impl LogCopy {
         wall_ms: i64,
     ) -> Result<Self, StoreError> {
         let PartitionRow { topic, log_start, point, .. } = *row;
-        let mut producers = Producers { state: Partition::new(0, 0), now: Now { mono_ms: 0, wall_ms } };
+        let mut producers = Producers { state: PartitionState::new(0, 0), now: Now { mono_ms: 0, wall_ms } };
         let starts = &Incarnations::up_to(i32::MAX);
-        let facts = LogFacts { point, log_start, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts };
+        let facts = LogFacts { point, log_start, clean: false, proven_end: 0, tail: CrashTail::MayBeTorn, starts };
         let log = match is_new {
             true => Log::create(Arc::clone(disk), dir, topic, 0, settings)?,
             false => Log::open(Arc::clone(disk), dir, settings, facts, &mut producers)?.0,
@@ -198,7 +198,7 @@ impl LogCopy {
         }
         fill(&mut batches, end..until, epoch, -1)?;
         self.log.append(&batches, self.producers.now.wall_ms)?;
-        for (header, batch) in batches.iter().filter_map(|batch| Some((Header::read(batch)?, batch))) {
+        for (header, batch) in batches.iter().filter_map(|batch| Some((BatchHeader::read(batch)?, batch))) {
             let aborted = self.producers.batch(&header, header.is_control().then_some(batch));
             if let Some(aborted) = aborted {
                 self.log.record_aborted(aborted);

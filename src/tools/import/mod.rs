@@ -26,7 +26,7 @@ mod verify;
 use std::path::Path;
 use std::time::Duration;
 
-use oncelog_client::{Bootstrap, Cluster};
+use oncelog_client::{BootstrapOptions, ClusterClient};
 use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_store::names::IMPORT_UNFINISHED;
@@ -38,7 +38,7 @@ use listing::Asked;
 use passes::{Copier, Depth};
 use retries::RetryPolicy;
 pub use selection::{ImportSelection, OptionalState};
-use source_rows::State;
+use source_rows::SourceState;
 use target::Target;
 use verify::Verifier;
 
@@ -47,7 +47,7 @@ const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
 /// One run of `oncelog import`.
 #[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 pub struct Importer {
-    pub source: Bootstrap,
+    pub source: BootstrapOptions,
     pub selection: ImportSelection,
     pub follow: bool,
     pub even_active: bool,
@@ -72,8 +72,8 @@ impl Importer {
         }
     }
 
-    async fn connect(&self) -> Result<Cluster, Failure> {
-        Cluster::connect(&self.source, "oncelog-import", self.timeout).await.map_err(Failure::to_connect)
+    async fn connect(&self) -> Result<ClusterClient, Failure> {
+        ClusterClient::connect(&self.source, "oncelog-import", self.timeout).await.map_err(Failure::to_connect)
     }
 
     async fn compare(&self, root: &Path, config: &Config) -> Result<String, Failure> {
@@ -88,14 +88,14 @@ impl Importer {
     }
 
     /// Reads everything but the records once, and returns the source's cluster id.
-    async fn check_source(&self, source: &mut Cluster, root: &Path, config: &Config) -> Result<String, Failure> {
+    async fn check_source(&self, source: &mut ClusterClient, root: &Path, config: &Config) -> Result<String, Failure> {
         let id = source.id().await?;
         let topics = listing::selected(source, &id, &self.selection, Asked::OneBroker).await?;
         if root.join(IMPORT_UNFINISHED).exists() {
             listing::require_any(&topics)?;
         }
         topics::preflight(source, &topics, &self.selection, &config.broker_levels()).await?;
-        State::read(source, &self.selection, config).await?;
+        SourceState::read(source, &self.selection, config).await?;
         if !listing::require_visible(source, &topics, &self.selection).await? && self.selection.topics.is_empty() {
             warn(
                 "it is unknown whether the source hides topics from the user, which needs Describe on the cluster to tell",

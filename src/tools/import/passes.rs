@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
+use oncelog_client::{ClusterClient, Isolation, OffsetSpec, PartitionName};
 use oncelog_clock::Clock;
 use oncelog_engine::catalog::{BrokerLevels, LogSettings};
 use oncelog_engine::partition::OpenTransaction;
@@ -47,7 +47,7 @@ pub(super) struct Copied {
 }
 
 pub(super) struct Copier<'a> {
-    pub(super) source: Cluster,
+    pub(super) source: ClusterClient,
     pub(super) target: Target,
     pub(super) selection: &'a ImportSelection,
     levels: BrokerLevels,
@@ -80,7 +80,7 @@ enum Stop {
 
 impl<'a> Copier<'a> {
     pub(super) fn new(
-        source: Cluster,
+        source: ClusterClient,
         target: Target,
         selection: &'a ImportSelection,
         levels: BrokerLevels,
@@ -311,7 +311,7 @@ impl<'a> Copier<'a> {
 
 /// Returns nothing for an empty range. Compaction keeps a log's last batch, so an empty answer is never taken for a gap.
 pub(super) async fn fetch(
-    source: &mut Cluster,
+    source: &mut ClusterClient,
     part: &PartitionName,
     offsets: Range<Offset>,
 ) -> Result<Fetched, Failure> {
@@ -330,7 +330,11 @@ pub(super) async fn fetch(
 }
 
 /// Fails unless an empty answer means that the source is crossing hidden batches, for which release 0.3.0 sends no placeholder.
-async fn require_hidden_stretch(source: &mut Cluster, part: &PartitionName, offset: Offset) -> Result<(), Failure> {
+async fn require_hidden_stretch(
+    source: &mut ClusterClient,
+    part: &PartitionName,
+    offset: Offset,
+) -> Result<(), Failure> {
     if !source.shows_only_committed(&part.topic).await? {
         return Err(Failure::Unread(part.clone(), offset));
     }

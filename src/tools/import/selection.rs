@@ -1,6 +1,6 @@
 //! What an import brings.
 
-use oncelog_client::Topic;
+use oncelog_client::TopicMetadata;
 use oncelog_engine::catalog::is_internal;
 use oncelog_engine::history;
 
@@ -23,7 +23,7 @@ pub enum OptionalState {
 impl ImportSelection {
     /// Kafka's own topics are left out. Their content comes through the requests that describe it. So is a topic with the
     /// name of the history, which would keep the new broker from writing its own.
-    pub(super) fn includes(&self, topic: &Topic) -> bool {
+    pub(super) fn includes(&self, topic: &TopicMetadata) -> bool {
         !topic.internal && self.has_topic(&topic.name)
     }
 

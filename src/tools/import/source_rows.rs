@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use oncelog_client::codes::{INVALID_REQUEST, SECURITY_DISABLED};
 use oncelog_client::{
-    ClientError, Cluster, GroupOverview, PartitionName, SettingOrigin, ShareStart, TransactionDetails,
+    ClientError, ClusterClient, GroupOverview, PartitionName, SettingOrigin, ShareStart, TransactionDetails,
 };
 use oncelog_config::Config;
 use oncelog_engine::access::Acl;
-use oncelog_engine::catalog::{AlterOp, Alteration, Catalog};
+use oncelog_engine::catalog::{AlterOp, Catalog, ConfigAlteration};
 use oncelog_engine::coordinator::offsets::StoredOffset;
 use oncelog_engine::coordinator::recover::LoadedRows;
-use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, RowKey, RowValue};
 use oncelog_engine::group::share::WindowRow;
 use oncelog_engine::group::{GroupOverrides, GroupRow, RowState};
-use oncelog_engine::quota::{Entity, Rates};
-use oncelog_engine::txn::{ConsumerOffset, Txn, TxnState};
+use oncelog_engine::quota::{QuotaEntity, QuotaRates};
+use oncelog_engine::txn::{ConsumerOffset, TxnMetadata, TxnState};
 use oncelog_engine::{GroupId, Offset, SortedMap, SortedSet};
 
 use super::failure::Failure;
@@ -28,12 +28,12 @@ const SHARE: &str = "share";
 const IDLE_STATES: [&str; 3] = ["Empty", "Dead", ""];
 
 #[derive(Default)]
-pub(super) struct State {
+pub(super) struct SourceState {
     pub(super) groups: SortedMap<String, Group>,
     /// Also those that are not selected, which may write to selected topics.
     pub(super) transactions: Vec<TransactionDetails>,
     pub(super) acls: SortedSet<Acl>,
-    pub(super) quotas: SortedMap<Entity, Rates>,
+    pub(super) quotas: SortedMap<QuotaEntity, QuotaRates>,
     /// What cannot be brought, and what to do about it.
     pub(super) left_out: Vec<String>,
 }
@@ -50,9 +50,9 @@ pub(super) struct Group {
     configs: GroupOverrides,
 }
 
-impl State {
+impl SourceState {
     pub(super) async fn read(
-        source: &mut Cluster,
+        source: &mut ClusterClient,
         selection: &ImportSelection,
         config: &Config,
     ) -> Result<Self, Failure> {
@@ -102,7 +102,7 @@ impl State {
 
     async fn read_group(
         &mut self,
-        source: &mut Cluster,
+        source: &mut ClusterClient,
         GroupOverview { name, state, protocol_type, .. }: GroupOverview,
         selection: &ImportSelection,
         config: &Config,
@@ -135,7 +135,7 @@ impl State {
         for setting in described.into_iter().filter(|setting| setting.source == SettingOrigin::Topic) {
             let key = setting.name;
             let value = setting.value.unwrap_or_default();
-            let change = Alteration { key: key.clone(), op: AlterOp::Set(value.clone()) };
+            let change = ConfigAlteration { key: key.clone(), op: AlterOp::Set(value.clone()) };
             match configs.altered(vec![change], &config.groups.config()) {
                 Ok(altered) => configs = altered,
                 Err(_) => {
@@ -147,7 +147,7 @@ impl State {
         Ok(())
     }
 
-    async fn read_acls(&mut self, source: &mut Cluster) -> Result<(), Failure> {
+    async fn read_acls(&mut self, source: &mut ClusterClient) -> Result<(), Failure> {
         let all = match source.acls_or_unknown(None).await {
             Err(error) if error.code() == Some(SECURITY_DISABLED) => Vec::new(),
             all => all.map_err(on_cluster("Describe", "acls"))?,
@@ -161,7 +161,7 @@ impl State {
         Ok(())
     }
 
-    async fn read_quotas(&mut self, source: &mut Cluster) -> Result<(), Failure> {
+    async fn read_quotas(&mut self, source: &mut ClusterClient) -> Result<(), Failure> {
         let Some(all) = source.quotas().await.map_err(on_cluster("DescribeConfigs", "quotas"))? else {
             self.left_out.push("quotas, because the source cannot list them".to_owned());
             return Ok(());
@@ -212,8 +212,8 @@ impl State {
         catalog: &Catalog,
         selection: &ImportSelection,
         wall_ms: i64,
-    ) -> Rows {
-        let mut rows = Rows::default();
+    ) -> ChangedRows {
+        let mut rows = ChangedRows::default();
         keys(stored).for_each(|key| rows.put(key, None));
         for (name, group) in &self.groups {
             group.put(&mut rows, &GroupId::from(name.as_str()), catalog, wall_ms);
@@ -222,7 +222,8 @@ impl State {
             let TransactionDetails { producer, timeout_ms, .. } = *details;
             let state = TxnState::Empty;
             let updated_wall_ms = wall_ms;
-            let txn = Txn { producer, last_epoch: -1, previous_producer_id: -1, timeout_ms, state, updated_wall_ms };
+            let txn =
+                TxnMetadata { producer, last_epoch: -1, previous_producer_id: -1, timeout_ms, state, updated_wall_ms };
             rows.put(RowKey::Txn(details.id.as_str().into()), Some(RowValue::Txn(txn)));
         }
         self.acls.iter().for_each(|acl| rows.put(RowKey::Acl(Arc::new(acl.clone())), Some(RowValue::Acl)));
@@ -235,7 +236,7 @@ impl State {
 
 impl Group {
     /// The retention of its offsets begins again, because the source does not tell when they were committed.
-    fn put(&self, rows: &mut Rows, id: &GroupId, catalog: &Catalog, at_wall_ms: i64) {
+    fn put(&self, rows: &mut ChangedRows, id: &GroupId, catalog: &Catalog, at_wall_ms: i64) {
         for (name, position) in &self.positions {
             let Some(part) = catalog.part_id(&name.topic, name.index) else { continue };
             let (key, value) = if self.protocol_type == SHARE {
@@ -266,7 +267,7 @@ impl Group {
     }
 }
 
-/// The keys of all rows of the kinds that a [`State`] becomes.
+/// The keys of all rows of the kinds that a [`SourceState`] becomes.
 pub(super) fn keys(stored: &LoadedRows) -> impl Iterator<Item = RowKey> {
     let groups = stored.groups.iter().map(|(id, _)| RowKey::Group(id.clone()));
     groups

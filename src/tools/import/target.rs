@@ -8,7 +8,7 @@ use oncelog_client::PartitionName;
 use oncelog_config::CERTS_DIR;
 use oncelog_engine::catalog::{Catalog, LogSettings, Topic, TopicSettings};
 use oncelog_engine::coordinator::recover::LoadedRows;
-use oncelog_engine::coordinator::rows::{IdCounters, PartitionRow, RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, IdCounters, PartitionRow, RowKey, RowValue};
 use oncelog_engine::log::SegmentSettings;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::segments::partition_dir;
@@ -16,10 +16,10 @@ use oncelog_engine::{Offset, PartitionId, SortedMap, TopicId};
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::{Disk, TEMPORARY_SUFFIX, read_file, replace_file};
 use oncelog_store::log::{DirOwner, delete_dir, dir_owner};
-use oncelog_store::meta::{CoordinatorStore, Meta, WalFile};
+use oncelog_store::meta::{CoordinatorStore, MetaDb, WalFile};
 use oncelog_store::names::{IMPORT_UNFINISHED, META, UNUSED};
 use oncelog_store::os_disk::OsDisk;
-use oncelog_store::space::{Space, SpaceLimits};
+use oncelog_store::space::{DiskSpace, SpaceLimits};
 use oncelog_store::{StoreError, journal};
 
 use super::failure::Failure;
@@ -34,7 +34,7 @@ const LEAST_SEGMENT_MS: i64 = 3_600_000;
 pub(super) struct Target {
     pub(super) root: PathBuf,
     disk: Arc<dyn Disk>,
-    meta: Meta,
+    meta: MetaDb,
     wal: WalFile,
     pub(super) source_id: String,
     /// When the last complete pass began, or else the import. No batch of the copy can be more out of date than that.
@@ -89,8 +89,8 @@ impl Target {
                 "{shown} holds an unfinished import of the cluster {earlier_id}, but --from is the cluster {source_id}"
             )));
         }
-        let (mut meta, _, wal) = Meta::open(&disk, root, &topic_id_text(random_id()), wall_ms)?;
-        journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, 0, 0)?;
+        let (mut meta, _, wal) = MetaDb::open(&disk, root, &topic_id_text(random_id()), wall_ms)?;
+        journal::start(&disk, &DiskSpace::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, 0, 0)?;
         let LoadedRows { topics, parts, id_counters: counters, .. } = meta.load()?;
         let catalog = Catalog::of(topics);
         let parts = parts.into_iter().collect();
@@ -106,7 +106,7 @@ impl Target {
     }
 
     /// Durably stores the rows.
-    pub(super) fn commit(&mut self, rows: &Rows) -> Result<(), StoreError> {
+    pub(super) fn commit(&mut self, rows: &ChangedRows) -> Result<(), StoreError> {
         self.meta.commit(rows)?;
         self.wal.sync()?;
         for (key, value) in rows.changes() {
@@ -134,7 +134,7 @@ impl Target {
     ) -> Result<(), StoreError> {
         let before = self.catalog.topic(name);
         let (id, mut parts) = before.map_or((id.unwrap_or_else(random_id), Vec::new()), |it| (it.id, it.parts.clone()));
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         let mut counters = self.counters;
         for index in (0..).take(partitions).skip(parts.len()) {
             let part = PartitionId(counters.next_part);
@@ -157,7 +157,7 @@ impl Target {
 
     /// The logs go first, so that none is left for a later topic of the same name.
     pub(super) fn remove_topic(&mut self, topic: &Topic) -> Result<(), StoreError> {
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         for (index, part) in topic.numbered_parts() {
             self.remove_log(&PartitionName::new(topic.name.as_str(), index))?;
             rows.put(RowKey::Part(part), None);
@@ -217,7 +217,7 @@ impl Target {
     }
 
     fn put_row(&mut self, part: PartitionId, row: PartitionRow) -> Result<(), StoreError> {
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         rows.put(RowKey::Part(part), Some(RowValue::Part(row)));
         self.commit(&rows)
     }
@@ -228,7 +228,7 @@ impl Target {
         if end <= self.counters.producer_ids_end {
             return Ok(());
         }
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         rows.put(RowKey::IdCounters, Some(RowValue::IdCounters(IdCounters { producer_ids_end: end, ..self.counters })));
         self.commit(&rows)
     }

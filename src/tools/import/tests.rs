@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use oncelog_client::{Setting, SettingOrigin};
+use oncelog_client::{SettingOrigin, TopicSetting};
 use oncelog_config::Config;
-use oncelog_engine::batch::marker::{self, Marker};
-use oncelog_engine::batch::{Header, samples};
+use oncelog_engine::batch::marker::{self, TxnMarker};
+use oncelog_engine::batch::{BatchHeader, samples};
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::dice::one_seed;
 use oncelog_engine::log::SegmentSettings;
 use oncelog_engine::{Offset, Outcome, Producer, TopicId};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::log::{DirOwner, dir_owner};
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 
@@ -36,15 +36,15 @@ const OPEN_AT: Offset = 120;
 
 fn written(base_offset: Offset, producer_id: i64) -> Vec<u8> {
     let (leader_epoch, base_sequence) = (i32::try_from(base_offset / 50).unwrap(), 0);
-    let header = Header { base_offset, leader_epoch, producer_id, base_sequence, ..samples::header(2) };
-    samples::assemble(&Header { attributes: 1 << 4, producer_epoch: 0, ..header }, &[9; 150])
+    let header = BatchHeader { base_offset, leader_epoch, producer_id, base_sequence, ..samples::header(2) };
+    samples::assemble(&BatchHeader { attributes: 1 << 4, producer_epoch: 0, ..header }, &[9; 150])
 }
 
 /// Transactions that abort and commit in turn, with gaps between them. The last is open.
 fn source() -> Vec<Vec<u8>> {
     let ended = (1..12).flat_map(|id| {
         let outcome = if id % 2 == 0 { Outcome::Commit } else { Outcome::Abort };
-        let marker = Marker { producer: Producer { id, epoch: 0 }, outcome, coordinator_epoch: 0 };
+        let marker = TxnMarker { producer: Producer { id, epoch: 0 }, outcome, coordinator_epoch: 0 };
         let end = marker::write(&marker, id * 10 + 2, i32::try_from(id / 5).unwrap(), 0, false);
         [written(id * 10, id), end.to_vec()]
     });
@@ -52,7 +52,7 @@ fn source() -> Vec<Vec<u8>> {
 }
 
 fn base(batch: &[u8]) -> Offset {
-    Header::read(batch).unwrap().base_offset
+    BatchHeader::read(batch).unwrap().base_offset
 }
 
 /// Goes on where the copy ends, with a checkpoint in `row` after every seven batches. Returns where transactions are open.
@@ -93,7 +93,7 @@ fn undisturbed() -> MemDisk {
 fn a_copy_has_the_sources_bytes_and_an_empty_batch_for_each_gap() {
     let [log, aborted] = content(&undisturbed().crash(PowerCut::LoseAll));
     let (mut rest, mut next, mut with_records) = (log.as_slice(), 0, Vec::new());
-    while let Some(header) = Header::read(rest) {
+    while let Some(header) = BatchHeader::read(rest) {
         let batch;
         (batch, rest) = rest.split_at(header.size().unwrap());
         assert_eq!(header.base_offset, next);
@@ -127,7 +127,7 @@ fn a_copy_resumes_after_any_failed_write_or_flush() {
     for (operation, fault) in faults.into_iter().chain([(Operation::Create, DiskFault::NoSpace)]) {
         for after in 0.. {
             let (disk, mut row) = (MemDisk::default(), EMPTY);
-            disk.faults().add(Rule { after, ..Rule::once(operation, "", fault) });
+            disk.faults().add(DiskFaultRule { after, ..DiskFaultRule::once(operation, "", fault) });
             disk.faults().start_recording();
             drop(resume(&disk, &mut row));
             if disk.faults().calls().iter().filter(|(called, _)| *called == operation).count() <= after as usize {
@@ -179,7 +179,7 @@ fn a_topic_keeps_what_the_source_had_in_effect() {
         ("confluent.tier.enable", "true", SettingOrigin::Topic),
         ("confluent.placement", "", SettingOrigin::Default),
     ]
-    .map(|(name, value, source)| Setting { name: name.to_owned(), value: Some(value.to_owned()), source });
+    .map(|(name, value, source)| TopicSetting { name: name.to_owned(), value: Some(value.to_owned()), source });
     let (settings, refused) = translate(&described, &levels);
     let own = [("retention.ms", "-1"), ("cleanup.policy", "compact")];
     let own = own.map(|(name, value)| (name.to_owned(), Some(value.to_owned())));

@@ -1,6 +1,6 @@
 //! The source's topics, and the configs that make them behave the same here.
 
-use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin};
+use oncelog_client::{ClusterClient, Isolation, OffsetSpec, PartitionName, SettingOrigin, TopicSetting};
 use oncelog_engine::catalog::{BrokerLevels, TopicSettings};
 use oncelog_engine::fetch;
 
@@ -10,7 +10,7 @@ use super::selection::{ImportSelection, matches};
 
 /// Fails if a pattern matches nothing or a right on a topic is missing.
 pub(super) async fn preflight(
-    source: &mut Cluster,
+    source: &mut ClusterClient,
     topics: &Selected,
     selection: &ImportSelection,
     levels: &BrokerLevels,
@@ -38,7 +38,7 @@ pub(super) fn may_not_read(topic: &str) -> impl FnOnce(oncelog_client::ClientErr
 
 /// Returns the topic's configs, and those of its own that cannot be set here.
 pub(super) async fn settings(
-    source: &mut Cluster,
+    source: &mut ClusterClient,
     topic: &str,
     levels: &BrokerLevels,
 ) -> Result<(TopicSettings, Vec<String>), Failure> {
@@ -58,12 +58,12 @@ pub(super) fn hides_aborted(settings: &TopicSettings) -> bool {
 
 /// A default of the source becomes the topic's own config if ours differs. Otherwise the first check of retention could
 /// delete what the source keeps for ever.
-pub(super) fn translate(described: &[Setting], levels: &BrokerLevels) -> (TopicSettings, Vec<String>) {
+pub(super) fn translate(described: &[TopicSetting], levels: &BrokerLevels) -> (TopicSettings, Vec<String>) {
     let mut given = Vec::new();
     let mut settings = TopicSettings::default();
     let mut refused = Vec::new();
     let effect = |settings: &TopicSettings| (settings.in_effect(levels), hides_aborted(settings));
-    for Setting { name, value, source } in described {
+    for TopicSetting { name, value, source } in described {
         let is_own = *source == SettingOrigin::Topic;
         given.push((name.clone(), value.clone()));
         match TopicSettings::of(&given, levels) {

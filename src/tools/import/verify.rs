@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
+use oncelog_client::{ClusterClient, Isolation, OffsetSpec, PartitionName};
 use oncelog_clock::Clock;
 use oncelog_engine::catalog::BrokerLevels;
 use oncelog_engine::{Offset, SortedMap};
@@ -30,7 +30,7 @@ use crate::verify::{self, Checker, Overlay, StoredPartition, VerifyError};
 const READ_BYTES: usize = 8 << 20;
 
 pub(super) struct Verifier<'a> {
-    pub(super) source: Cluster,
+    pub(super) source: ClusterClient,
     pub(super) selection: &'a ImportSelection,
     pub(super) levels: BrokerLevels,
     pub(super) clock: Clock,

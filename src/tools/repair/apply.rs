@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use oncelog_engine::SortedSet;
-use oncelog_engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, PartitionRow, RowKey, RowValue};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, ReplaceError, replace_file};
 use oncelog_store::journal::is_kept_file;
@@ -24,7 +24,7 @@ pub(super) trait RowStore {
     fn replay_journal(&mut self) -> Result<(), StoreError>;
 
     /// Stores the rows durably, if there are any.
-    fn finish(self, rows: &Rows) -> Result<(), StoreError>;
+    fn finish(self, rows: &ChangedRows) -> Result<(), StoreError>;
 }
 
 pub(super) fn apply(disk: &Arc<dyn Disk>, plan: &Plan<'_>, mut store: impl RowStore) -> Result<(), StoreError> {
@@ -38,7 +38,7 @@ pub(super) fn apply(disk: &Arc<dyn Disk>, plan: &Plan<'_>, mut store: impl RowSt
     let waiting: SortedSet<&PathBuf> =
         waiting.map(|log| &log.dir).filter(|dir| plan.interrupted.contains(*dir)).collect();
     list_unfinished(&**disk, waiting.iter().copied().chain(plan.complete().map(|log| &log.dir)).collect())?;
-    let mut rows = Rows::default();
+    let mut rows = ChangedRows::default();
     for log in &plan.logs {
         let backup = plan.backup.zip(log.backup_dir.as_deref());
         if log.plan.is_complete(plan.losses) {

@@ -12,21 +12,21 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog_store::error::Damage;
+use oncelog_store::error::DataDamage;
 
 use oncelog_clock::Clock;
-use oncelog_engine::coordinator::rows::Rows;
+use oncelog_engine::coordinator::rows::ChangedRows;
 use oncelog_engine::{Offset, Outcome};
 use oncelog_store::StoreError;
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::Disk;
 use oncelog_store::journal;
 use oncelog_store::log::free_journal_names;
-use oncelog_store::log::repair::Chosen;
-use oncelog_store::meta::{CoordinatorStore, InspectedMeta, Meta, WalFile};
+use oncelog_store::log::repair::ChosenOutcome;
+use oncelog_store::meta::{CoordinatorStore, InspectedMeta, MetaDb, WalFile};
 use oncelog_store::names::META;
 use oncelog_store::os_disk::OsDisk;
-use oncelog_store::space::{Space, SpaceLimits};
+use oncelog_store::space::{DiskSpace, SpaceLimits};
 use oncelog_store::unfinished::refuse_unfinished_copy;
 
 use crate::backup::{give_to_owner, is_backup};
@@ -47,10 +47,14 @@ pub struct RepairOptions {
 }
 
 /// Joins the transactions of `--commit`, `--abort` and `--open`.
-pub fn chosen(commit: &[(String, Offset)], abort: &[(String, Offset)], open: &[(String, Offset)]) -> Vec<Chosen> {
+pub fn chosen(
+    commit: &[(String, Offset)],
+    abort: &[(String, Offset)],
+    open: &[(String, Offset)],
+) -> Vec<ChosenOutcome> {
     let mut chosen = Vec::new();
     for (named, outcome) in [(commit, Some(Outcome::Commit)), (abort, Some(Outcome::Abort)), (open, None)] {
-        chosen.extend(named.iter().map(|(dir, offset)| Chosen { dir: dir.into(), offset: *offset, outcome }));
+        chosen.extend(named.iter().map(|(dir, offset)| ChosenOutcome { dir: dir.into(), offset: *offset, outcome }));
     }
     chosen
 }
@@ -110,7 +114,7 @@ fn unreadable(error: StoreError) -> VerifyError {
 fn read_meta(root: &Path, disk: &dyn Disk, clock: &Clock) -> Result<InspectedMeta, VerifyError> {
     let beyond = |why: &str| VerifyError::Failed(format!("{why}; only logs can be repaired, so restore a backup"));
     let found = match verify::inspect_meta(root, disk, clock) {
-        Err(StoreError::Damaged(Damage { why, .. })) => return Err(beyond(&why)),
+        Err(StoreError::Damaged(DataDamage { why, .. })) => return Err(beyond(&why)),
         found => found?,
     };
     if let Some(flaw) = found.flaws.first() {
@@ -164,20 +168,20 @@ struct LazyMeta<'a> {
     root: &'a Path,
     clock: &'a Clock,
     /// The database, and whether the broker had shut down cleanly.
-    opened: Option<(Meta, WalFile, bool)>,
+    opened: Option<(MetaDb, WalFile, bool)>,
 }
 
 impl RowStore for LazyMeta<'_> {
     fn replay_journal(&mut self) -> Result<(), StoreError> {
         if self.opened.is_none() {
-            let (mut meta, boot, wal) = Meta::open(&self.disk, self.root, "", self.clock.now().wall_ms)?;
-            journal::start(&self.disk, &Space::new(Arc::clone(&self.disk), SpaceLimits::OFF), &mut meta, 0, 0)?;
+            let (mut meta, boot, wal) = MetaDb::open(&self.disk, self.root, "", self.clock.now().wall_ms)?;
+            journal::start(&self.disk, &DiskSpace::new(Arc::clone(&self.disk), SpaceLimits::OFF), &mut meta, 0, 0)?;
             self.opened = Some((meta, wal, boot.clean));
         }
         Ok(())
     }
 
-    fn finish(mut self, rows: &Rows) -> Result<(), StoreError> {
+    fn finish(mut self, rows: &ChangedRows) -> Result<(), StoreError> {
         if !rows.is_empty() {
             self.replay_journal()?;
         }

@@ -3,7 +3,7 @@
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{self, DamageNote, DamageNotes, ReadAt, ReadKind};
 use oncelog_store::disk::Disk;
-use oncelog_store::error::Damage;
+use oncelog_store::error::DataDamage;
 use oncelog_store::log::repair::MendKind;
 use oncelog_store::names::DAMAGE_DIR;
 
@@ -25,6 +25,6 @@ fn note(log: &DamagedLog<'_>) -> DamageNote {
     };
     DamageNote {
         read: ReadAt { from: lost.map_or(0, |mend| mend.offsets.start), kind: ReadKind::Rest },
-        damage: Damage::of_content(format!("{place}: `oncelog repair` has left damage here")),
+        damage: DataDamage::of_content(format!("{place}: `oncelog repair` has left damage here")),
     }
 }

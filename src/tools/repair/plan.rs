@@ -11,8 +11,8 @@ use oncelog_engine::{Offset, PartitionId, SortedMap, SortedSet};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, read_file};
 use oncelog_store::journal::needed_lengths;
-use oncelog_store::log::repair::{self, LogPlan, LogState, Losses};
-use oncelog_store::log::{DirOwner, Finding, FindingKind, dir_owner, stored_dir};
+use oncelog_store::log::repair::{self, LogPlan, LogState, LossPolicy};
+use oncelog_store::log::{DirOwner, FileFinding, FindingKind, dir_owner, stored_dir};
 use oncelog_store::meta::InspectedMeta;
 use oncelog_store::names::REPAIR_UNFINISHED;
 
@@ -22,14 +22,14 @@ use crate::verify::{Checker, StoredPartition};
 pub(super) struct Plan<'a> {
     pub(super) found: &'a InspectedMeta,
     pub(super) backup: Option<&'a Arc<dyn Disk>>,
-    pub(super) losses: Losses,
+    pub(super) losses: LossPolicy,
     /// The segments that are too short for the journal, with the lengths that they need.
     pub(super) short: SortedMap<PathBuf, SortedMap<Offset, u64>>,
     pub(super) logs: Vec<DamagedLog<'a>>,
     /// The directories that an earlier repair has begun to change.
     pub(super) interrupted: SortedSet<PathBuf>,
     /// Damage that belongs to no log.
-    pub(super) other: Vec<Finding>,
+    pub(super) other: Vec<FileFinding>,
 }
 
 pub(super) struct DamagedLog<'a> {
@@ -39,7 +39,7 @@ pub(super) struct DamagedLog<'a> {
     /// The same log's directory in the backup.
     pub(super) backup_dir: Option<PathBuf>,
     pub(super) state: LogState<'a>,
-    pub(super) damage: Vec<Finding>,
+    pub(super) damage: Vec<FileFinding>,
     pub(super) plan: LogPlan,
 }
 
@@ -52,7 +52,7 @@ impl<'a> Plan<'a> {
         options: &RepairOptions,
         clock: &Clock,
     ) -> Result<Self, StoreError> {
-        let losses = if options.give_up { Losses::Accept } else { Losses::Refuse };
+        let losses = if options.give_up { LossPolicy::Accept } else { LossPolicy::Refuse };
         let short = short_segments(&**view, found)?;
         let interrupted = interrupted(&**view)?;
         short.iter().try_for_each(|(dir, lengths)| repair::make_room(view, dir, lengths))?;
@@ -83,7 +83,7 @@ impl<'a> Plan<'a> {
         part: &StoredPartition<'_>,
         row: &PartitionRow,
         state: LogState<'a>,
-        damage: Vec<Finding>,
+        damage: Vec<FileFinding>,
     ) -> Result<DamagedLog<'a>, StoreError> {
         let in_backup = |backup: &Arc<dyn Disk>| {
             let dir = stored_dir(&**backup, part.topic.name.as_str(), row.index)?;
@@ -117,7 +117,7 @@ impl<'a> Plan<'a> {
         view: &Arc<dyn Disk>,
         found: &InspectedMeta,
         clock: &Clock,
-    ) -> Result<Vec<Finding>, StoreError> {
+    ) -> Result<Vec<FileFinding>, StoreError> {
         let repaired: SortedSet<PartitionId> = self.complete().map(|log| log.id).collect();
         let checker = Checker::new(view, found)?;
         let mut left = Vec::new();
@@ -129,7 +129,7 @@ impl<'a> Plan<'a> {
     }
 }
 
-fn only_damage(mut findings: Vec<Finding>) -> Vec<Finding> {
+fn only_damage(mut findings: Vec<FileFinding>) -> Vec<FileFinding> {
     findings.retain(|finding| finding.kind == FindingKind::Damage);
     findings
 }

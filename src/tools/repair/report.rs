@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use oncelog_store::log::repair::Wording;
+use oncelog_store::log::repair::ReportWording;
 
 use super::RepairOptions;
 use super::plan::Plan;
@@ -14,7 +14,7 @@ pub(super) fn plan(plan: &Plan<'_>) -> String {
         lines.extend(log.damage.iter().map(|finding| format!("damaged: {finding}")));
         let backup = (plan.backup.is_some() && log.backup_dir.is_none()).then_some("the backup has no such log");
         let if_open = "abort it with `oncelog txn abort`";
-        let wording = Wording { rows: &plan.found.rows, losses: plan.losses, without_backup: backup, if_open };
+        let wording = ReportWording { rows: &plan.found.rows, losses: plan.losses, without_backup: backup, if_open };
         lines.extend(log.plan.lines(&log.dir, &wording));
     }
     lines.iter().map(|line| format!("{line}\n")).collect()

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use oncelog_engine::batch::{Header, samples};
+use oncelog_engine::batch::{BatchHeader, samples};
 use oncelog_engine::dice::{one_seed, repair_seeds};
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::{Outcome, PartitionId, Producer, SortedMap};
@@ -13,7 +13,7 @@ use oncelog_runtime::harness::{Db, Harness};
 use oncelog_store::journal::{JournaledRows, StoredJournal};
 use oncelog_store::log::repair::MendKind;
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
-use oncelog_store::meta::{Boot, CacheTrust, DirContents};
+use oncelog_store::meta::{BootFacts, CacheTrust, DirContents};
 use oncelog_store::names::{EPOCHS_FILE, REPAIR_UNFINISHED, THIS_BOOT, partition_file};
 use oncelog_store::this_boot::BootNotes;
 
@@ -168,11 +168,11 @@ impl Data {
     }
 
     /// Every batch with its file and position.
-    fn batches(&self) -> Vec<(PathBuf, Range<usize>, Header)> {
+    fn batches(&self) -> Vec<(PathBuf, Range<usize>, BatchHeader)> {
         let mut found = Vec::new();
         for (path, bytes) in self.files(".log") {
             let mut at = 0;
-            while let Some(header) = Header::read(&bytes[at..]) {
+            while let Some(header) = BatchHeader::read(&bytes[at..]) {
                 found.push((path.clone(), at..at + header.size().unwrap(), header));
                 at += header.size().unwrap();
             }
@@ -199,7 +199,7 @@ impl Data {
         InspectedMeta {
             rows: self.db.load(),
             journal: Ok(journal.unwrap_or_default()),
-            boot: Boot {
+            boot: BootFacts {
                 starts,
                 clean: self.is_clean,
                 found: DirContents::Data,
@@ -209,7 +209,7 @@ impl Data {
             notes: BootNotes::read(&self.disk).unwrap(),
             refused: None,
             started: false,
-            birth: oncelog_store::meta::Birth::Same,
+            birth: oncelog_store::meta::MetaOrigin::Same,
             flaws: Vec::new(),
         }
     }
@@ -258,10 +258,10 @@ impl Data {
 impl RowStore for &mut Data {
     fn replay_journal(&mut self) -> Result<(), StoreError> {
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
-        journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut self.db, 0, 0).map(drop)
+        journal::start(&disk, &DiskSpace::new(Arc::clone(&disk), SpaceLimits::OFF), &mut self.db, 0, 0).map(drop)
     }
 
-    fn finish(self, rows: &Rows) -> Result<(), StoreError> {
+    fn finish(self, rows: &ChangedRows) -> Result<(), StoreError> {
         // These flushes let the power fail before the commit and after it.
         let flush = || self.disk.sync_dir(Path::new("")).map_err(|error| StoreError::from_sync("rows", &error));
         flush()?;
@@ -389,12 +389,12 @@ fn wider_damage_changes_no_outcome_and_reuses_no_offset() {
     assert!(markers > 10 && asked > 0, "{markers} markers were written, and {asked} outcomes unknown");
 }
 
-fn record(value: &str) -> samples::Entry {
-    samples::Entry { value: Some(value.into()), ..samples::Entry::default() }
+fn record(value: &str) -> samples::SampleRecord {
+    samples::SampleRecord { value: Some(value.into()), ..samples::SampleRecord::default() }
 }
 
 /// A single segment with batches of these numbers of records. The broker restarts after the fourth batch.
-fn one_segment(end: End, counts: &[usize], record: &samples::Entry) -> Data {
+fn one_segment(end: End, counts: &[usize], record: &samples::SampleRecord) -> Data {
     let journal_bytes = if end == End::KilledWithoutJournal { 0 } else { 1 << 20 };
     let mut harness =
         Harness::new(HarnessOptions { segment_bytes: 1 << 20, journal_bytes, ..HarnessOptions::default() });
@@ -434,7 +434,7 @@ fn a_flipped_bit_before_sound_zeros_does_not_cost_the_last_batch() {
 #[test]
 fn the_header_before_zeros_confirms_only_the_true_base_offset() {
     for end in [End::Stopped, End::KilledWithoutJournal] {
-        let with_header = samples::Entry { headers: vec![("k", Some("v\u{1}"))], ..record("v") };
+        let with_header = samples::SampleRecord { headers: vec![("k", Some("v\u{1}"))], ..record("v") };
         let sound = one_segment(end, &[1, 1, 1, 1, 257, 3], &with_header);
         let (truth, batches) = (sound.served(), sound.batches());
         let (path, last, _) = &batches[5];

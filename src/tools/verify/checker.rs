@@ -11,8 +11,8 @@ use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::journal::{self, ReplayedLog, StoredJournal};
 use oncelog_store::log::{
-    DirOwner, Finding, LogFacts, Tail, VerifiedLog, dir_owner, dirs_with_records, is_from_unknown_start, stored_dir,
-    verify,
+    CrashTail, DirOwner, FileFinding, LogFacts, VerifiedLog, dir_owner, dirs_with_records, is_from_unknown_start,
+    stored_dir, verify,
 };
 use oncelog_store::meta::InspectedMeta;
 
@@ -65,7 +65,7 @@ impl<'a> Checker<'a> {
             log_start: row.log_start,
             clean: found.boot.clean,
             proven_end: self.transactions.reached(part.id).max(part.replayed.end),
-            tail: found.notes.as_ref().map_or(Tail::MayBeTorn, |notes| notes.tail(part.id)),
+            tail: found.notes.as_ref().map_or(CrashTail::MayBeTorn, |notes| notes.tail(part.id)),
             starts: &found.boot.starts,
         }
     }
@@ -78,7 +78,7 @@ impl<'a> Checker<'a> {
     ) -> Result<VerifiedLog, StoreError> {
         let mut log = self.read(part, progress)?;
         if let Some(why) = &part.replayed.damage {
-            log.findings.push(Finding::damage(
+            log.findings.push(FileFinding::damage(
                 part.dir.clone(),
                 None,
                 format!("the journal cannot be replayed: {why}"),
@@ -92,7 +92,7 @@ impl<'a> Checker<'a> {
 
     fn read(&self, part: &StoredPartition<'_>, progress: &mut Progress<'_>) -> Result<VerifiedLog, StoreError> {
         let damaged = |what: &str| {
-            let findings = vec![Finding::damage(part.dir.clone(), None, what)];
+            let findings = vec![FileFinding::damage(part.dir.clone(), None, what)];
             Ok(VerifiedLog { findings, ..VerifiedLog::default() })
         };
         let Some(row) = part.row else { return damaged("meta.db has no row for this partition") };
@@ -110,15 +110,17 @@ impl<'a> Checker<'a> {
     }
 
     /// Reports the directories that hold records but belong to no partition.
-    pub(crate) fn unknown_dirs(&self) -> Result<Vec<Finding>, StoreError> {
+    pub(crate) fn unknown_dirs(&self) -> Result<Vec<FileFinding>, StoreError> {
         let disk = &*self.disk;
         let starts = &self.found.boot.starts;
         let known: SortedSet<&Path> = self.parts.iter().map(|part| part.dir.as_path()).collect();
         let unknown =
             dirs_with_records(disk)?.into_iter().map(PathBuf::from).filter(|dir| !known.contains(dir.as_path()));
         let classify = |dir: PathBuf| match known.is_empty() || is_from_unknown_start(disk, &dir, starts) {
-            true => Finding::damage(dir, None, "holds records of a topic that meta.db does not know"),
-            false => Finding::unfinished(dir, None, "is left over from a deleted topic, and the next start removes it"),
+            true => FileFinding::damage(dir, None, "holds records of a topic that meta.db does not know"),
+            false => {
+                FileFinding::unfinished(dir, None, "is left over from a deleted topic, and the next start removes it")
+            }
         };
         Ok(unknown.map(classify).collect())
     }

@@ -10,15 +10,15 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog_store::error::Damage;
+use oncelog_store::error::DataDamage;
 
 use oncelog_clock::Clock;
 use oncelog_store::StoreError;
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::Disk;
 use oncelog_store::journal;
-use oncelog_store::log::{Finding, FindingKind};
-use oncelog_store::meta::{Birth, InspectedMeta, accept_copy, inspect};
+use oncelog_store::log::{FileFinding, FindingKind};
+use oncelog_store::meta::{InspectedMeta, MetaOrigin, accept_copy, inspect};
 use oncelog_store::names::{META, REPAIR_UNFINISHED};
 use oncelog_store::os_disk::OsDisk;
 use oncelog_store::restored;
@@ -93,7 +93,7 @@ pub fn run(options: &VerifyOptions, root: &Path, out: &mut dyn Write) -> Result<
 }
 
 /// What reading all of a backup has shown.
-pub struct Verified {
+pub struct VerifiedBackup {
     /// Describes each damaged place.
     pub damage: Vec<String>,
     /// The partitions, records and bytes, as `oncelog verify` prints them.
@@ -101,10 +101,10 @@ pub struct Verified {
 }
 
 /// Reads all of a backup, without comparing it with `backup.json`.
-pub fn read_all(root: &Path) -> Result<Verified, String> {
+pub fn read_all(root: &Path) -> Result<VerifiedBackup, String> {
     let mut report = Report::default();
     check_access(root).and_then(|()| examine(root, &mut report)).map_err(|error| error.to_string())?;
-    Ok(Verified { damage: report.damage(), totals: report.totals() })
+    Ok(VerifiedBackup { damage: report.damage(), totals: report.totals() })
 }
 
 /// Fails unless `root` is a data directory or a backup that the user may read.
@@ -136,30 +136,30 @@ fn examine(root: &Path, report: &mut Report) -> Result<Examined, VerifyError> {
     let clock = Clock::system();
     let overlay = Arc::new(Overlay::new(OsDisk::read_only(root)?));
     let found = match inspect_meta(root, &*overlay, &clock) {
-        Err(StoreError::Damaged(Damage { why, .. })) => {
-            report.add([Finding::damage(PathBuf::from(META), None, why)]);
+        Err(StoreError::Damaged(DataDamage { why, .. })) => {
+            report.add([FileFinding::damage(PathBuf::from(META), None, why)]);
             return Ok(Examined::default());
         }
         found => found?,
     };
-    let is_copy = found.birth == Birth::Copied;
+    let is_copy = found.birth == MetaOrigin::Copied;
     let mut examined = Examined { started: found.started, is_journal_in_the_way: false, is_copy };
     report.refused.clone_from(&found.refused);
     match &found.journal {
         Ok(_) => {}
         Err(why) if journal::FILES.iter().any(|name| root.join(name).exists()) => {
-            report.add([Finding::damage(PathBuf::from("journal"), None, why)]);
+            report.add([FileFinding::damage(PathBuf::from("journal"), None, why)]);
             examined.is_journal_in_the_way = true;
         }
         Err(why) => report.refused = Some(why.clone()),
     }
     report.stopped_in_order = found.boot.clean;
-    report.add(found.flaws.iter().map(|flaw| Finding::damage(PathBuf::from(META), None, flaw.clone())));
+    report.add(found.flaws.iter().map(|flaw| FileFinding::damage(PathBuf::from(META), None, flaw.clone())));
     let checker = Checker::new(&(Arc::clone(&overlay) as Arc<dyn Disk>), &found)?;
     let mut progress = checker.progress(&clock);
     let elsewhere = report.damaged;
     if root.join(REPAIR_UNFINISHED).exists() {
-        report.add([Finding::damage(PathBuf::from(REPAIR_UNFINISHED), None, "a repair was interrupted")]);
+        report.add([FileFinding::damage(PathBuf::from(REPAIR_UNFINISHED), None, "a repair was interrupted")]);
     }
     for part in &checker.parts {
         let log = checker.check(part, &mut progress)?;
@@ -175,22 +175,22 @@ fn examine(root: &Path, report: &mut Report) -> Result<Examined, VerifyError> {
 }
 
 /// Compares a backup with its manifest, unless a broker was started on it and has changed the files.
-fn compare_manifest(root: &Path, started: bool) -> Result<Vec<Finding>, StoreError> {
+fn compare_manifest(root: &Path, started: bool) -> Result<Vec<FileFinding>, StoreError> {
     let list = PathBuf::from("backup.json");
     let disk = OsDisk::read_only(root).map_err(|error| StoreError::from_read("data directory", &error))?;
     if started {
         let what = "a broker was started on this backup, so its files are not compared with the list any more";
-        let remark = Finding { kind: FindingKind::Remark, ..Finding::damage(list.clone(), None, what) };
+        let remark = FileFinding { kind: FindingKind::Remark, ..FileFinding::damage(list.clone(), None, what) };
         return Ok(if root.join(&list).exists() { vec![remark] } else { Vec::new() });
     }
     Ok(match differences(&disk, root) {
         Ok(found) => found.unwrap_or_default().iter().map(|found| manifest_finding(found)).collect(),
-        Err(why) => vec![Finding::damage(list, None, why)],
+        Err(why) => vec![FileFinding::damage(list, None, why)],
     })
 }
 
 /// Each difference begins with the file's name, which contains no space.
-fn manifest_finding(found: &str) -> Finding {
+fn manifest_finding(found: &str) -> FileFinding {
     let (file, what) = found.split_once(' ').unwrap_or(("backup.json", found));
-    Finding::damage(PathBuf::from(file), None, format!("{what}, according to backup.json"))
+    FileFinding::damage(PathBuf::from(file), None, format!("{what}, according to backup.json"))
 }

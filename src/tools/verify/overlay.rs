@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use oncelog_engine::SortedMap;
 use oncelog_store::disk::{Disk, File};
-use oncelog_store::log::Finding;
+use oncelog_store::log::FileFinding;
 
 /// Files and directories can be created, and files written, truncated and removed. Nothing can be renamed.
 pub(crate) struct Overlay {
@@ -50,10 +50,10 @@ impl Overlay {
     }
 
     /// Reports the changes that the replay made.
-    pub(super) fn findings(&self) -> Vec<Finding> {
+    pub(super) fn findings(&self) -> Vec<FileFinding> {
         let mut findings = Vec::new();
         for (path, change) in &*self.changes.lock() {
-            let mut add = |byte, what| findings.push(Finding::unfinished(path.clone(), Some(byte), what));
+            let mut add = |byte, what| findings.push(FileFinding::unfinished(path.clone(), Some(byte), what));
             if let Some(byte) = change.writes.keys().next() {
                 add(*byte, "batches are missing or wrong, and the next start restores them from the journal");
             }

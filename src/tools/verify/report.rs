@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::Serialize;
 
 use oncelog_clock::Clock;
-use oncelog_engine::log::loss::{Certainty, GapSize};
-use oncelog_store::log::{Finding, FindingKind};
+use oncelog_engine::log::loss::{EndCertainty, GapSize};
+use oncelog_store::log::{FileFinding, FindingKind};
 
 use crate::backup::{declared, effect_on_clients, effect_on_offsets};
 use crate::size;
@@ -53,7 +53,7 @@ struct FindingView {
 }
 
 impl Report {
-    pub(super) fn add(&mut self, findings: impl IntoIterator<Item = Finding>) {
+    pub(super) fn add(&mut self, findings: impl IntoIterator<Item = FileFinding>) {
         for finding in findings {
             let (damage, kind) = match finding.kind {
                 FindingKind::Damage => (true, "damaged"),
@@ -95,7 +95,7 @@ impl Report {
             text.push_str(effect_on_clients(declared(!self.restored)));
             text.push('\n');
             if self.restored {
-                text.push_str(&format!("{}\n", effect_on_offsets(GapSize::Automatic, Certainty::Estimated)));
+                text.push_str(&format!("{}\n", effect_on_offsets(GapSize::Automatic, EndCertainty::Estimated)));
             }
         }
         text

@@ -4,14 +4,14 @@ use std::path::Path;
 
 use oncelog_engine::partition::OpenTransaction;
 use oncelog_engine::txn::end::PendingMarkers;
-use oncelog_engine::txn::{Txn, TxnState};
+use oncelog_engine::txn::{TxnMetadata, TxnState};
 use oncelog_engine::{Offset, Outcome, PartitionId, SortedMap, TransactionalId};
-use oncelog_store::log::Finding;
+use oncelog_store::log::FileFinding;
 use oncelog_store::meta::InspectedMeta;
 
 /// The coordinator's rows, indexed for this check.
 pub(super) struct Transactions<'a> {
-    by_producer: SortedMap<i64, (&'a TransactionalId, &'a Txn)>,
+    by_producer: SortedMap<i64, (&'a TransactionalId, &'a TxnMetadata)>,
     pending: Vec<&'a PendingMarkers>,
     /// The log ends that commit decisions recorded.
     reached: SortedMap<PartitionId, Offset>,
@@ -45,7 +45,7 @@ impl<'a> Transactions<'a> {
     }
 
     /// Checks a transaction that has no marker in the log of `part`. Returns `None` if the coordinator has it open too.
-    pub(super) fn check_open(&self, part: PartitionId, dir: &Path, open: &OpenTransaction) -> Option<Finding> {
+    pub(super) fn check_open(&self, part: PartitionId, dir: &Path, open: &OpenTransaction) -> Option<FileFinding> {
         let producer = open.producer.id;
         let first = open.first_offset;
         // A decision's row can outlive the start of the producer's next transaction.
@@ -58,11 +58,11 @@ impl<'a> Transactions<'a> {
                 pending.id.as_str(),
                 word(pending.outcome)
             );
-            return Some(Finding::unfinished(dir.to_path_buf(), None, what));
+            return Some(FileFinding::unfinished(dir.to_path_buf(), None, what));
         }
         let what = match self.by_producer.get(&producer) {
             Some((_, txn)) if txn.ongoing().is_some_and(|ongoing| ongoing.parts.contains(&part)) => return None,
-            Some((id, Txn { state: TxnState::Ended { outcome, .. }, .. })) => format!(
+            Some((id, TxnMetadata { state: TxnState::Ended { outcome, .. }, .. })) => format!(
                 "a transaction of {:?} is open from offset {first} on, but its last one was {}: a marker is missing",
                 id.as_str(),
                 word(*outcome)
@@ -78,8 +78,8 @@ impl<'a> Transactions<'a> {
             ),
         };
         Some(match self.may_lack_rows {
-            true => Finding::unfinished(dir.to_path_buf(), None, format!("{what}; the next start ends it")),
-            false => Finding::damage(dir.to_path_buf(), None, what),
+            true => FileFinding::unfinished(dir.to_path_buf(), None, format!("{what}; the next start ends it")),
+            false => FileFinding::damage(dir.to_path_buf(), None, what),
         })
     }
 }

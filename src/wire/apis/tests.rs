@@ -1,4 +1,4 @@
-use super::{Api, Order};
+use super::{Api, RequestOrder};
 use kafka_protocol::messages::ApiKey;
 
 /// Header versions and names match an independent codec for every API and version (V-102, V-103).
@@ -25,7 +25,7 @@ fn only_produce_lists_what_it_does_not_serve_and_runs_ahead() {
     for &api in Api::ALL {
         let row = api.versions();
         assert_eq!(row.listed < row.lowest, api == Api::Produce, "{api}: T-001");
-        assert_eq!(row.order == Order::Pipelined, api == Api::Produce, "{api}: V-131");
+        assert_eq!(row.order == RequestOrder::Pipelined, api == Api::Produce, "{api}: V-131");
         assert!(!api.serves(row.lowest - 1) && !api.serves(row.highest + 1), "{api}: V-104");
         assert!(api.serves(row.lowest) && api.serves(row.highest), "{api}: V-104");
     }

@@ -4,7 +4,7 @@ use kafka_protocol::protocol::Decodable;
 
 use oncelog_engine::{TopicId, TopicKey};
 
-use super::{INLINE_BYTES, Partition, Writer};
+use super::{FetchResponseWriter, FetchedPartition, INLINE_BYTES};
 use crate::Api;
 
 fn joined(pieces: &[Bytes]) -> Bytes {
@@ -13,8 +13,8 @@ fn joined(pieces: &[Bytes]) -> Bytes {
     whole.freeze()
 }
 
-fn served(index: i32, records: usize, aborted: Option<Vec<(i64, i64)>>) -> Partition {
-    Partition {
+fn served(index: i32, records: usize, aborted: Option<Vec<(i64, i64)>>) -> FetchedPartition {
+    FetchedPartition {
         index,
         error_code: 0,
         high_watermark: 100,
@@ -27,14 +27,17 @@ fn served(index: i32, records: usize, aborted: Option<Vec<(i64, i64)>>) -> Parti
     }
 }
 
-fn topics() -> Vec<(String, Vec<Partition>)> {
+fn topics() -> Vec<(String, Vec<FetchedPartition>)> {
     let many = (0..200).map(|at| (at, at * 2)).collect();
-    let diverged = Partition { diverging: Some((3, 50)), ..served(4, 0, None) };
+    let diverged = FetchedPartition { diverging: Some((3, 50)), ..served(4, 0, None) };
     vec![
         ("a".to_owned(), vec![served(0, 0, None), served(1, INLINE_BYTES, Some(Vec::new())), diverged]),
         ("b".repeat(249), vec![served(0, INLINE_BYTES + 1, Some(vec![(1000, 10), (1, 2)])), served(2, 9, Some(many))]),
         ("c".to_owned(), Vec::new()),
-        ("d".to_owned(), vec![Partition::refused(3, 1, None), Partition::refused(9, 3, Some(Vec::new()))]),
+        (
+            "d".to_owned(),
+            vec![FetchedPartition::refused(3, 1, None), FetchedPartition::refused(9, 3, Some(Vec::new()))],
+        ),
         ("e".to_owned(), vec![served(0, 300_000, None)]),
     ]
 }
@@ -44,7 +47,7 @@ fn key(name: &str, version: i16) -> TopicKey {
 }
 
 /// Returns the partition as a client of this version decodes it.
-fn as_read(mut partition: Partition, version: i16) -> Partition {
+fn as_read(mut partition: FetchedPartition, version: i16) -> FetchedPartition {
     if version < 5 {
         partition.log_start_offset = -1;
     }
@@ -61,7 +64,7 @@ fn as_read(mut partition: Partition, version: i16) -> Partition {
 fn the_codec_decodes_every_version() {
     let versions = Api::Fetch.versions();
     for version in versions.lowest..=versions.highest {
-        let mut writer = Writer::begin(version, 0, 77, topics().len());
+        let mut writer = FetchResponseWriter::begin(version, 0, 77, topics().len());
         for (name, partitions) in topics() {
             writer.topic(&key(&name, version), partitions.into_iter());
         }
@@ -81,7 +84,7 @@ fn the_codec_decodes_every_version() {
                     all.iter().map(|one| (*one.producer_id, one.first_offset)).collect()
                 };
                 let diverging = (read.diverging_epoch.epoch, read.diverging_epoch.end_offset);
-                Partition {
+                FetchedPartition {
                     index: read.partition_index,
                     error_code: read.error_code,
                     high_watermark: read.high_watermark,
@@ -103,7 +106,7 @@ fn the_codec_decodes_every_version() {
 #[test]
 fn the_codec_decodes_a_top_level_error() {
     for version in 7..=18 {
-        let mut body = joined(&Writer::refusal(version, 70));
+        let mut body = joined(&FetchResponseWriter::refusal(version, 70));
         let read = FetchResponse::decode(&mut body, version).unwrap();
         assert_eq!((read.error_code, read.session_id, read.responses.len(), body.len()), (70, 0, 0, 0), "v{version}");
     }
@@ -113,7 +116,7 @@ fn the_codec_decodes_a_top_level_error() {
 fn records_are_not_copied() {
     let records = Bytes::from(vec![1; INLINE_BYTES + 1]);
     let at = records.as_ptr();
-    let mut writer = Writer::begin(12, 0, 0, 1);
-    writer.topic(&key("t", 12), [Partition { records, ..served(0, 0, None) }].into_iter());
+    let mut writer = FetchResponseWriter::begin(12, 0, 0, 1);
+    writer.topic(&key("t", 12), [FetchedPartition { records, ..served(0, 0, None) }].into_iter());
     assert!(writer.end().iter().any(|piece| piece.as_ptr() == at));
 }

@@ -15,7 +15,7 @@ pub mod shapes;
 
 use super::apis::Api;
 use super::cursor::{Cursor, Malformed, Width};
-use shapes::{Field, Kind, Shape};
+use shapes::{FieldKind, Shape, ShapeField};
 
 /// The maximum number of unknown tagged fields in a request. No client sends any on purpose.
 pub(crate) const MAX_UNKNOWN_TAGS: u32 = 64;
@@ -101,15 +101,15 @@ impl Walk<'_> {
     }
 
     #[inline(always)]
-    fn field(&mut self, field: &'static Field) -> Result<(), Malformed> {
+    fn field(&mut self, field: &'static ShapeField) -> Result<(), Malformed> {
         let width = match field.kind {
-            Kind::Fixed(width) => return self.cursor.take(width).map(drop),
+            FieldKind::Fixed(width) => return self.cursor.take(width).map(drop),
             // The codec reads any byte other than 1 as null.
-            Kind::Maybe(shape) if self.cursor.take(1)? == [1] => return self.shape(shape),
-            Kind::Maybe(_) => return Ok(()),
-            Kind::Struct(shape) => return self.shape(shape),
-            Kind::Text => self.text_width(),
-            Kind::Blob | Kind::FixedList(_) | Kind::TextList | Kind::List(_) => self.long_width(),
+            FieldKind::Maybe(shape) if self.cursor.take(1)? == [1] => return self.shape(shape),
+            FieldKind::Maybe(_) => return Ok(()),
+            FieldKind::Struct(shape) => return self.shape(shape),
+            FieldKind::Text => self.text_width(),
+            FieldKind::Blob | FieldKind::FixedList(_) | FieldKind::TextList | FieldKind::List(_) => self.long_width(),
         };
         match self.cursor.length(width)? {
             None if self.version >= field.null_since => Ok(()),
@@ -120,15 +120,15 @@ impl Walk<'_> {
 
     /// Walks the value that follows a length or count.
     #[inline(always)]
-    fn content(&mut self, kind: Kind, length: usize) -> Result<(), Malformed> {
+    fn content(&mut self, kind: FieldKind, length: usize) -> Result<(), Malformed> {
         match kind {
-            Kind::Text => self.text(length),
-            Kind::Fixed(_) | Kind::Blob => {
+            FieldKind::Text => self.text(length),
+            FieldKind::Fixed(_) | FieldKind::Blob => {
                 self.count_work(length, self.blob_copies);
                 self.cursor.take(length).map(drop)
             }
-            Kind::Maybe(shape) | Kind::Struct(shape) => self.shape(shape),
-            Kind::FixedList(width) => {
+            FieldKind::Maybe(shape) | FieldKind::Struct(shape) => self.shape(shape),
+            FieldKind::FixedList(width) => {
                 self.reserve(length, width, width)?;
                 // Numbers of four bytes are partitions, which get a result each.
                 self.count_work(
@@ -137,7 +137,7 @@ impl Walk<'_> {
                 );
                 self.cursor.take(length.saturating_mul(width)).map(drop)
             }
-            Kind::TextList => {
+            FieldKind::TextList => {
                 self.reserve(length, self.text_width().min_bytes(), TEXT_BYTES)?;
                 self.count_work(length, ELEMENT_WORK_BYTES);
                 for _ in 0..length {
@@ -146,7 +146,7 @@ impl Walk<'_> {
                 }
                 Ok(())
             }
-            Kind::List(shape) => {
+            FieldKind::List(shape) => {
                 self.reserve(length, shape.min_bytes(self.version, self.flexible), STRUCT_BYTES)?;
                 self.count_work(length, ELEMENT_WORK_BYTES);
                 for _ in 0..length {
@@ -184,7 +184,7 @@ impl Walk<'_> {
 
     /// Walks a tagged field. The codec ignores the declared size of a known tag, so that size must match the value.
     #[cold]
-    fn tag(&mut self, known: &'static [(u32, Field)]) -> Result<(), Malformed> {
+    fn tag(&mut self, known: &'static [(u32, ShapeField)]) -> Result<(), Malformed> {
         let tag = self.cursor.varint()?;
         let size = usize::try_from(self.cursor.varint()?).unwrap_or(usize::MAX);
         let Some((_, field)) = known.iter().find(|(number, _)| *number == tag) else {

@@ -4,7 +4,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::shapes::{Field, Kind, Shape, of};
+use super::shapes::{FieldKind, Shape, ShapeField, of};
 use crate::Api;
 
 /// Writes a body from its shape, and remembers where its lengths and counts are.
@@ -65,24 +65,24 @@ impl Writer {
         }
     }
 
-    fn field(&mut self, field: &'static Field) {
+    fn field(&mut self, field: &'static ShapeField) {
         let null = self.nulls && self.version >= field.null_since;
         match field.kind {
-            Kind::Fixed(1) => self.bytes.put_u8(1),
-            Kind::Fixed(width) => self.noise(width),
-            Kind::Struct(shape) => self.shape(shape),
-            Kind::Maybe(_) if null => self.bytes.put_i8(-1),
-            Kind::Maybe(shape) => {
+            FieldKind::Fixed(1) => self.bytes.put_u8(1),
+            FieldKind::Fixed(width) => self.noise(width),
+            FieldKind::Struct(shape) => self.shape(shape),
+            FieldKind::Maybe(_) if null => self.bytes.put_i8(-1),
+            FieldKind::Maybe(shape) => {
                 self.bytes.put_u8(1);
                 self.shape(shape);
             }
-            Kind::Text | Kind::Blob => {
+            FieldKind::Text | FieldKind::Blob => {
                 self.lengths.push(self.bytes.len());
                 let length = if null { None } else { Some(3 + usize::from(self.noise % 4)) };
-                self.length(length, matches!(field.kind, Kind::Text));
+                self.length(length, matches!(field.kind, FieldKind::Text));
                 self.noise(length.unwrap_or(0));
             }
-            Kind::FixedList(_) | Kind::TextList | Kind::List(_) => {
+            FieldKind::FixedList(_) | FieldKind::TextList | FieldKind::List(_) => {
                 self.counts.push(self.bytes.len());
                 let count = if null { None } else { Some(self.elements) };
                 self.length(count, false);
@@ -93,16 +93,18 @@ impl Writer {
         }
     }
 
-    fn element(&mut self, kind: Kind) {
+    fn element(&mut self, kind: FieldKind) {
         match kind {
-            Kind::List(shape) => self.shape(shape),
-            Kind::TextList => {
+            FieldKind::List(shape) => self.shape(shape),
+            FieldKind::TextList => {
                 self.lengths.push(self.bytes.len());
                 self.length(Some(4), true);
                 self.noise(4);
             }
-            Kind::FixedList(width) => self.noise(width),
-            Kind::Fixed(_) | Kind::Text | Kind::Blob | Kind::Maybe(_) | Kind::Struct(_) => unreachable!("not an array"),
+            FieldKind::FixedList(width) => self.noise(width),
+            FieldKind::Fixed(_) | FieldKind::Text | FieldKind::Blob | FieldKind::Maybe(_) | FieldKind::Struct(_) => {
+                unreachable!("not an array")
+            }
         }
     }
 

@@ -7,7 +7,7 @@ mod tools;
 use crate::apis::Api;
 
 #[derive(Debug, Clone, Copy)]
-pub enum Kind {
+pub enum FieldKind {
     /// This many bytes.
     Fixed(usize),
     Text,
@@ -27,8 +27,8 @@ pub enum Kind {
 
 /// A field and the versions that have it.
 #[derive(Debug, Clone, Copy)]
-pub struct Field {
-    pub kind: Kind,
+pub struct ShapeField {
+    pub kind: FieldKind,
     pub since: i16,
     pub until: i16,
     /// The first version in which it may be null.
@@ -38,12 +38,12 @@ pub struct Field {
 /// The fields of a struct, and its known tagged fields by number.
 #[derive(Debug)]
 pub struct Shape {
-    fields: &'static [Field],
-    pub tags: &'static [(u32, Field)],
+    fields: &'static [ShapeField],
+    pub tags: &'static [(u32, ShapeField)],
 }
 
 impl Shape {
-    pub fn fields_in(&self, version: i16) -> impl Iterator<Item = &'static Field> + use<> {
+    pub fn fields_in(&self, version: i16) -> impl Iterator<Item = &'static ShapeField> + use<> {
         self.fields.iter().filter(move |field| field.since <= version && version <= field.until)
     }
 
@@ -52,20 +52,28 @@ impl Shape {
         let fields: usize = self
             .fields_in(version)
             .map(|field| match field.kind {
-                Kind::Fixed(width) => width,
-                Kind::Maybe(_) => 1,
-                Kind::Struct(shape) => shape.min_bytes(version, flexible),
-                Kind::Text | Kind::Blob | Kind::FixedList(_) | Kind::TextList | Kind::List(_) if flexible => 1,
-                Kind::Text => 2,
-                Kind::Blob | Kind::FixedList(_) | Kind::TextList | Kind::List(_) => 4,
+                FieldKind::Fixed(width) => width,
+                FieldKind::Maybe(_) => 1,
+                FieldKind::Struct(shape) => shape.min_bytes(version, flexible),
+                FieldKind::Text
+                | FieldKind::Blob
+                | FieldKind::FixedList(_)
+                | FieldKind::TextList
+                | FieldKind::List(_)
+                    if flexible =>
+                {
+                    1
+                }
+                FieldKind::Text => 2,
+                FieldKind::Blob | FieldKind::FixedList(_) | FieldKind::TextList | FieldKind::List(_) => 4,
             })
             .sum();
         fields.saturating_add(usize::from(flexible))
     }
 }
 
-impl Field {
-    const fn of(kind: Kind) -> Self {
+impl ShapeField {
+    const fn of(kind: FieldKind) -> Self {
         Self { kind, since: 0, until: i16::MAX, null_since: i16::MAX }
     }
 
@@ -90,22 +98,22 @@ impl Field {
     }
 }
 
-const BYTE: Field = Field::of(Kind::Fixed(1));
-const SHORT: Field = Field::of(Kind::Fixed(2));
-const INT: Field = Field::of(Kind::Fixed(4));
-const LONG: Field = Field::of(Kind::Fixed(8));
-const UUID: Field = Field::of(Kind::Fixed(16));
-const TEXT: Field = Field::of(Kind::Text);
-const BLOB: Field = Field::of(Kind::Blob);
-const INTS: Field = Field::of(Kind::FixedList(4));
-const LONGS: Field = Field::of(Kind::FixedList(8));
-const TEXTS: Field = Field::of(Kind::TextList);
+const BYTE: ShapeField = ShapeField::of(FieldKind::Fixed(1));
+const SHORT: ShapeField = ShapeField::of(FieldKind::Fixed(2));
+const INT: ShapeField = ShapeField::of(FieldKind::Fixed(4));
+const LONG: ShapeField = ShapeField::of(FieldKind::Fixed(8));
+const UUID: ShapeField = ShapeField::of(FieldKind::Fixed(16));
+const TEXT: ShapeField = ShapeField::of(FieldKind::Text);
+const BLOB: ShapeField = ShapeField::of(FieldKind::Blob);
+const INTS: ShapeField = ShapeField::of(FieldKind::FixedList(4));
+const LONGS: ShapeField = ShapeField::of(FieldKind::FixedList(8));
+const TEXTS: ShapeField = ShapeField::of(FieldKind::TextList);
 
-const fn list(shape: &'static Shape) -> Field {
-    Field::of(Kind::List(shape))
+const fn list(shape: &'static Shape) -> ShapeField {
+    ShapeField::of(FieldKind::List(shape))
 }
 
-const fn shape(fields: &'static [Field]) -> Shape {
+const fn shape(fields: &'static [ShapeField]) -> Shape {
     Shape { fields, tags: &[] }
 }
 
@@ -205,7 +213,7 @@ const FETCH: Shape = Shape {
         TEXT.since(11),
     ],
     // The cluster id, and the replica from version 15 on.
-    tags: &[(0, TEXT.nullable()), (1, Field::of(Kind::Struct(&FETCH_REPLICA)))],
+    tags: &[(0, TEXT.nullable()), (1, ShapeField::of(FieldKind::Struct(&FETCH_REPLICA)))],
 };
 // Id, epoch.
 const FETCH_REPLICA: Shape = shape(&[INT, LONG]);

@@ -1,5 +1,5 @@
 use super::samples::Writer;
-use super::shapes::{Kind, Shape, of};
+use super::shapes::{FieldKind, Shape, of};
 use super::{BodySize, MAX_DECODED_BYTES, Malformed, STRUCT_BYTES, TEXT_BYTES, check};
 use crate::Api;
 use crate::cursor::{Cursor, Width};
@@ -411,8 +411,10 @@ fn decoded_elements_take_no_more_than_they_are_charged() {
 fn shapes_are_shallow() {
     fn depth(shape: &'static Shape, version: i16) -> usize {
         let inner = shape.fields_in(version).map(|field| match field.kind {
-            Kind::List(inner) | Kind::Maybe(inner) | Kind::Struct(inner) => depth(inner, version),
-            Kind::Fixed(_) | Kind::Text | Kind::Blob | Kind::FixedList(_) | Kind::TextList => 0,
+            FieldKind::List(inner) | FieldKind::Maybe(inner) | FieldKind::Struct(inner) => depth(inner, version),
+            FieldKind::Fixed(_) | FieldKind::Text | FieldKind::Blob | FieldKind::FixedList(_) | FieldKind::TextList => {
+                0
+            }
         });
         1 + inner.max().unwrap_or(0)
     }

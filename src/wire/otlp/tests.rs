@@ -35,7 +35,7 @@ fn payloads() {
     let whole = payload("m", vec![gauge(1), Data::Histogram(Histogram::default()), sum(2), sum(1)]);
     let all = [(SampleKind::Gauge, 0.5), (SampleKind::Sum, 7.0), (SampleKind::Delta, 7.0)];
     let labels = SortedMap::from([("group_id".to_owned(), "g".to_owned()), ("node".to_owned(), "1".to_owned())]);
-    let all = all.map(|(kind, value)| Sample { name: "m".to_owned(), kind, labels: labels.clone(), value });
+    let all = all.map(|(kind, value)| MetricSample { name: "m".to_owned(), kind, labels: labels.clone(), value });
     for (what, payload, expected) in [
         ("each type", whole.clone(), Ok(all.to_vec())),
         ("nothing", Vec::new(), Ok(Vec::new())),

@@ -3,7 +3,7 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{ProduceRequest, RequestHeader, TopicName};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, StrBytes};
 
-use super::{KEPT_BYTES, Malformed, Skim};
+use super::{KEPT_BYTES, Malformed, ProduceSkim};
 
 /// A frame with records of these lengths, each partition with a topic of its own; `None` for null.
 fn frame(version: i16, lengths: &[Option<usize>]) -> Vec<u8> {
@@ -35,7 +35,7 @@ fn only_the_records_are_left_out() {
         let whole = frame(version, &[Some(1), None, Some(3000), long, Some(200)]);
         let expected = frame(version, &[None, None, None, Some(0), None]);
         for piece in [1, 2, 7, 100, 8192, whole.len()] {
-            let mut skim = Skim::new(version, max);
+            let mut skim = ProduceSkim::new(version, max);
             whole.chunks(piece).for_each(|piece| skim.take(piece).unwrap());
             assert_eq!(skim.end(), expected, "version {version}, {piece} bytes at a time");
         }
@@ -44,9 +44,9 @@ fn only_the_records_are_left_out() {
 
 #[test]
 fn a_malformed_produce_is_refused() {
-    let mut skim = Skim::new(9, 100);
+    let mut skim = ProduceSkim::new(9, 100);
     let names = frame(9, &vec![None; 2000]);
     assert_eq!(skim.take(&names), Err(Malformed::TooManyElements));
-    let mut skim = Skim::new(3, 100);
+    let mut skim = ProduceSkim::new(3, 100);
     assert_eq!(skim.take(&[0xfe; 100]), Err(Malformed::NegativeLength));
 }

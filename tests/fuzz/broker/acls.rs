@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use oncelog_engine::access::Operation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
 use oncelog_engine::access::{
-    Access, Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, Permissions, Policy, Principal,
+    AccessRules, Acl, AclFilter, AclPolicy, Operation, PatternFilter, PatternType, Permission, Permissions, Principal,
     ResourceType,
 };
 
@@ -27,7 +27,7 @@ const HOSTS: [(&str, &[usize]); 7] = [
 
 struct Model<'a> {
     acls: &'a BTreeSet<Acl>,
-    policy: Policy,
+    policy: AclPolicy,
     principal: Principal,
     client: usize,
 }
@@ -78,12 +78,12 @@ fn acl(choices: &mut Choices<'_>) -> Acl {
 pub(crate) fn check(input: &[u8]) {
     let choices = &mut Choices(input);
     let listed: Vec<Acl> = (0..choices.below(40)).map(|_| acl(choices)).filter(|acl| acl.check().is_ok()).collect();
-    let (access, acls) = (Arc::new(Access::of(listed.clone(), [])), &BTreeSet::from_iter(listed));
+    let (access, acls) = (Arc::new(AccessRules::of(listed.clone(), [])), &BTreeSet::from_iter(listed));
     assert!(acls.iter().all(|acl| access.matching(&AclFilter::exactly(acl)).eq([acl])));
     let super_users = [Principal::user("root")].into();
     let model = Model {
         acls,
-        policy: Policy { super_users, allow_everyone_if_no_acl_found: choices.below(2) == 1 },
+        policy: AclPolicy { super_users, allow_everyone_if_no_acl_found: choices.below(2) == 1 },
         principal: Principal::user(choices.pick(&["a", "ab", "*", "root"])),
         client: choices.below(CLIENTS.len()),
     };

@@ -1,16 +1,16 @@
 //! Record batches: checking, decompression, recompression, and what the console and traces read of them.
 
-use oncelog_engine::batch::check::{self, Keys, Rules, TimestampType};
-use oncelog_engine::batch::contents::Contents;
-use oncelog_engine::batch::headers::{Search, header_values};
-use oncelog_engine::batch::recompress::{CompressionType, Recompressed, recompress};
-use oncelog_engine::batch::samples::Entry;
-use oncelog_engine::batch::{CodecBudget, HEADER_BYTES, Header, marker, samples};
+use oncelog_engine::batch::check::{self, BatchRules, KeyRule, TimestampType};
+use oncelog_engine::batch::contents::BatchContents;
+use oncelog_engine::batch::headers::{HeaderSearch, header_values};
+use oncelog_engine::batch::recompress::{CompressionType, RecompressedBatch, recompress};
+use oncelog_engine::batch::samples::SampleRecord;
+use oncelog_engine::batch::{BatchHeader, CodecBudget, HEADER_BYTES, marker, samples};
 
 use super::{Choices, Seeds};
 
 const REACH: CodecBudget = CodecBudget { output_bytes: 64 << 10, window_log: 23 };
-const SEARCH: Search = Search { plain_bytes: 4096, decompressed_bytes: 4096, values: 2, value_bytes: 8 };
+const SEARCH: HeaderSearch = HeaderSearch { plain_bytes: 4096, decompressed_bytes: 4096, values: 2, value_bytes: 8 };
 const PACKINGS: [CompressionType; 5] = [
     CompressionType::Uncompressed,
     CompressionType::Gzip(Some(1)),
@@ -28,17 +28,17 @@ pub(crate) fn check(input: &[u8]) {
 fn is_accepted(input: &[u8]) -> bool {
     let mut choices = Choices(input);
     let (wrapping, packing) = (choices.pick(&[0, 1, 2, 3, 4, 5, -1]), choices.pick(&PACKINGS));
-    let rules = Rules {
+    let rules = BatchRules {
         max_message_bytes: 1 << 20,
         segment_bytes: 1 << 20,
-        keys: choices.pick(&[Keys::Optional, Keys::Needed]),
+        keys: choices.pick(&[KeyRule::Optional, KeyRule::Needed]),
         timestamp_type: TimestampType::CreateTime,
         before_max_ms: i64::MAX,
         after_max_ms: choices.pick(&[i64::MAX, 1000]),
         now_wall_ms: 1_700_000_000_000,
         produce_version: 9,
     };
-    let mut batch = match Header::read(choices.0) {
+    let mut batch = match BatchHeader::read(choices.0) {
         Some(header) if wrapping >= 0 => sealed(header, wrapping, &choices.0[HEADER_BYTES..]),
         _ => choices.0.to_vec(),
     };
@@ -52,13 +52,16 @@ fn is_accepted(input: &[u8]) -> bool {
     let shown = shown.expect("an accepted batch cannot be read");
     assert!(shown.iter().map(|record| record.offset).eq(0..i64::from(header.count)));
     assert_eq!(header.max_timestamp, shown.iter().map(|record| record.timestamp).fold(-1, i64::max));
-    assert!(rules.keys == Keys::Optional || shown.iter().all(|record| record.fields[0].is_some()));
+    assert!(rules.keys == KeyRule::Optional || shown.iter().all(|record| record.fields[0].is_some()));
     batch.truncate(header.size().unwrap());
     check::fix_max_timestamp(&mut batch, &header);
-    let Ok(Recompressed::Batch(repacked)) = recompress(&batch, packing, 1 << 20, REACH) else {
+    let Ok(RecompressedBatch::Batch(repacked)) = recompress(&batch, packing, 1 << 20, REACH) else {
         panic!("an accepted batch cannot be recompressed")
     };
-    assert_eq!(check::check(Some(&repacked), &rules, &mut { CodecBudget::SMALL_WINDOW }), Ok(Header::read(&repacked)));
+    assert_eq!(
+        check::check(Some(&repacked), &rules, &mut { CodecBudget::SMALL_WINDOW }),
+        Ok(BatchHeader::read(&repacked))
+    );
     assert_eq!(records(&repacked), Some(shown));
     true
 }
@@ -73,7 +76,7 @@ struct Record {
 
 fn records(batch: &[u8]) -> Option<Vec<Record>> {
     let most_bytes = 2 * REACH.output_bytes;
-    let contents = Contents::of(batch, most_bytes).ok()?;
+    let contents = BatchContents::of(batch, most_bytes).ok()?;
     assert!(contents.size() <= most_bytes);
     let mut records = Vec::new();
     for record in contents.records() {
@@ -85,13 +88,13 @@ fn records(batch: &[u8]) -> Option<Vec<Record>> {
     Some(records)
 }
 
-fn sealed(mut header: Header, codec: i16, payload: &[u8]) -> Vec<u8> {
+fn sealed(mut header: BatchHeader, codec: i16, payload: &[u8]) -> Vec<u8> {
     header.attributes |= samples::attributes(codec);
     samples::assemble(&header, &samples::compress(codec, payload))
 }
 
 pub(crate) fn payload(count: i32) -> Vec<u8> {
-    let entry = |delta_ms| Entry {
+    let entry = |delta_ms| SampleRecord {
         delta_ms,
         key: (delta_ms != 1).then(|| b"key".to_vec()),
         value: (delta_ms != 2).then(|| vec![b'v'; 20]),

@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use oncelog_config::{Config, ConfigError, Environment, Flags};
+use oncelog_config::{Config, ConfigError, ConfigFlags, Environment};
 
 use super::Seeds;
 
@@ -16,7 +16,7 @@ pub(crate) fn check(input: &[u8]) {
 
 fn load(text: &str) -> Result<(), ConfigError> {
     let mut around = Environment { dir: DIR.path().into(), hostname: "broker-0".to_owned(), ..Default::default() };
-    let (mut flags, mut file) = (Flags::default(), String::new());
+    let (mut flags, mut file) = (ConfigFlags::default(), String::new());
     // The secret depends on the input, so that the fuzzer cannot learn it and write it into another setting.
     let secret = format!("hidden-{:016x}", crc32c::crc32c(text.as_bytes()));
     around.vars.insert("ONCELOG_ADMIN__TOKEN".to_owned(), secret.clone());
@@ -73,7 +73,7 @@ const WHOLE: [&str; 6] = [
 /// Some whole configurations, and every setting with its default and with the largest number.
 pub(crate) fn seeds() -> Seeds {
     let around = Environment { dir: DIR.path().into(), ..Environment::default() };
-    let loaded = Config::load(&Flags::default(), &around).unwrap();
+    let loaded = Config::load(&ConfigFlags::default(), &around).unwrap();
     assert_eq!(WHOLE.map(load), WHOLE.map(|_| Ok(())));
     let mut seeds = WHOLE.map(str::to_owned).to_vec();
     for shown in &loaded.values {

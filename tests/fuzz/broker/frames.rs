@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use kafka_protocol::messages::{self, ProduceRequest};
 use kafka_protocol::protocol::{Decodable, Message, Request};
-use oncelog_broker::api::service::Incoming;
+use oncelog_broker::api::service::IncomingRequest;
 use oncelog_wire::Malformed;
 use oncelog_wire::frame::{self, FrameKind, FrameLimits};
-use oncelog_wire::skim::Skim;
+use oncelog_wire::skim::ProduceSkim;
 use oncelog_wire::transactions::{AddPartitions, EndTxn, InitProducerId};
 use oncelog_wire::{Api, guard, header};
 
@@ -21,7 +21,7 @@ pub(crate) fn check(input: &[u8]) {
     if let [0, 0, 0, version @ 3..=9, ..] = input {
         check_skim(i16::from(*version), input);
     }
-    let Some(Incoming { api, version, body, .. }) = request(input) else { return };
+    let Some(IncomingRequest { api, version, body, .. }) = request(input) else { return };
     let passed = guard::check(api, version, &body).unwrap();
     assert!(passed.decoded_bytes <= guard::MAX_DECODED_BYTES);
     // If the guard lets a false count pass, this exceeds the memory limit of the run.
@@ -54,19 +54,19 @@ fn read_in_place(api: Api, version: i16, body: &Bytes) -> Option<Result<(), Malf
 }
 
 /// Parses a frame without its length prefix. Returns `None` if a connection would reject it.
-pub(crate) fn request(frame: &[u8]) -> Option<Incoming> {
+pub(crate) fn request(frame: &[u8]) -> Option<IncomingRequest> {
     let opening = frame::classify(*frame.first_chunk()?, frame.len(), &FrameLimits::default());
     let Ok(FrameKind::Request(api, version)) = opening else { return None };
     let mut body = Bytes::copy_from_slice(frame);
     let header = header::take_request(api, version, &mut body, None).ok()?;
     guard::check(api, version, &body).ok()?;
-    Some(Incoming { api, version, correlation_id: header.correlation_id, client_id: header.client_id, body })
+    Some(IncomingRequest { api, version, correlation_id: header.correlation_id, client_id: header.client_id, body })
 }
 
 /// Skimming removes the records and nothing else, however the frame is split into reads.
 fn check_skim(version: i16, frame: &[u8]) {
     let skimmed = |piece| {
-        let mut skim = Skim::new(version, usize::MAX);
+        let mut skim = ProduceSkim::new(version, usize::MAX);
         frame.chunks(piece).try_for_each(|bytes| skim.take(bytes)).map(|()| skim.end())
     };
     let whole = skimmed(frame.len());
@@ -159,7 +159,7 @@ pub(crate) fn head(api: Api, version: i16) -> Vec<u8> {
 
 mod generated {
     use bytes::BufMut;
-    use oncelog_wire::guard::shapes::{self, Kind, Shape};
+    use oncelog_wire::guard::shapes::{self, FieldKind, Shape};
 
     use super::{Api, head, request};
 
@@ -185,20 +185,20 @@ mod generated {
             self.bytes.extend(self.api.is_flexible(self.version).then_some(0));
         }
 
-        fn value(&mut self, kind: Kind) {
+        fn value(&mut self, kind: FieldKind) {
             match kind {
-                Kind::Fixed(width) => {
+                FieldKind::Fixed(width) => {
                     self.bytes.put_bytes(0, width - 1);
                     self.bytes.push(self.number);
                 }
-                Kind::Text => self.counted(b"t", 2),
-                Kind::Blob if self.api == Api::Produce => self.counted(&crate::broker::batches::sample(0, 1), 4),
-                Kind::Blob => self.counted(b"\0\0\0\0\0\x01\0\x01t\0\0\0\0", 4),
-                Kind::FixedList(width) => self.list(|writer| writer.value(Kind::Fixed(width))),
-                Kind::TextList => self.list(|writer| writer.value(Kind::Text)),
-                Kind::List(shape) => self.list(|writer| writer.shape(shape)),
-                Kind::Struct(shape) => self.shape(shape),
-                Kind::Maybe(shape) => {
+                FieldKind::Text => self.counted(b"t", 2),
+                FieldKind::Blob if self.api == Api::Produce => self.counted(&crate::broker::batches::sample(0, 1), 4),
+                FieldKind::Blob => self.counted(b"\0\0\0\0\0\x01\0\x01t\0\0\0\0", 4),
+                FieldKind::FixedList(width) => self.list(|writer| writer.value(FieldKind::Fixed(width))),
+                FieldKind::TextList => self.list(|writer| writer.value(FieldKind::Text)),
+                FieldKind::List(shape) => self.list(|writer| writer.shape(shape)),
+                FieldKind::Struct(shape) => self.shape(shape),
+                FieldKind::Maybe(shape) => {
                     self.bytes.push(1);
                     self.shape(shape);
                 }

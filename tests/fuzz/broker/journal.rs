@@ -4,16 +4,16 @@ use std::fs;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
-use oncelog_engine::batch::{AssignedBatch, Header};
-use oncelog_engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use oncelog_engine::batch::{AssignedBatch, BatchHeader};
+use oncelog_engine::coordinator::rows::{ChangedRows, PartitionRow, RowKey, RowValue};
 use oncelog_engine::{PartitionId, TopicId};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::journal::{self, BLOCK_BYTES, FILES, OpenedJournal};
 use oncelog_store::log::Log;
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
-use oncelog_store::meta::{CoordinatorStore, Meta};
-use oncelog_store::space::{Space, SpaceLimits};
+use oncelog_store::meta::{CoordinatorStore, MetaDb};
+use oncelog_store::space::{DiskSpace, SpaceLimits};
 
 use super::meta::{every_row, open, state};
 use super::segments::{DIR, SETTINGS, batch};
@@ -48,13 +48,13 @@ static CRASHED: LazyLock<Crashed> = LazyLock::new(|| {
     let all_rows = [vec![(RowKey::Part(PART), RowValue::Part(part))], every_row()].concat();
     let mut states = Vec::new();
     for (commit, kind) in all_rows.chunks(2).zip([8, 4, 6, 0]) {
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         commit.iter().for_each(|(key, value)| rows.put(key.clone(), Some(value.clone())));
         meta.commit(&rows).unwrap();
         journal.add_rows(meta.take_redo());
         let batch = batch(kind, log.next_offset());
         log.append(std::slice::from_ref(&batch), 0).unwrap();
-        let header = Header::read(&batch).unwrap();
+        let header = BatchHeader::read(&batch).unwrap();
         let batch = AssignedBatch::new(batch.into(), header.base_offset, header.leader_epoch);
         journal.add_batches(PART, log.take_unsynced().unwrap(), vec![batch]);
         let frame = journal.next_frame().unwrap();
@@ -68,13 +68,13 @@ static CRASHED: LazyLock<Crashed> = LazyLock::new(|| {
     Crashed { dir, meta_files, disk, frames: frames.take(states.len()).collect(), states }
 });
 
-fn start(root: &Path, disk: &MemDisk, id: u64) -> Result<(Meta, OpenedJournal), StoreError> {
+fn start(root: &Path, disk: &MemDisk, id: u64) -> Result<(MetaDb, OpenedJournal), StoreError> {
     let (mut meta, disk): (_, Arc<dyn Disk>) = (open(root).unwrap(), Arc::new(disk.clone()));
-    let started = journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, id, 1 << 20)?;
+    let started = journal::start(&disk, &DiskSpace::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, id, 1 << 20)?;
     Ok((meta, started))
 }
 
-fn contents(meta: &Meta, disk: &MemDisk) -> Contents {
+fn contents(meta: &MetaDb, disk: &MemDisk) -> Contents {
     (state(meta), disk.content(&Path::new(DIR).join("00000000000000000000.log")).unwrap())
 }
 

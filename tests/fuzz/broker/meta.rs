@@ -8,14 +8,14 @@ use oncelog_engine::catalog::{Topic, TopicSettings};
 use oncelog_engine::coordinator::CoordinatorState;
 use oncelog_engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
 use oncelog_engine::coordinator::offsets::StoredOffset;
-use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, RowKey, RowValue};
 use oncelog_engine::group::{self, GroupConfig};
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
-use oncelog_engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
+use oncelog_engine::txn::{ConsumerOffset, OngoingTxn, StagedOffset, TxnMetadata, TxnState};
 use oncelog_engine::{MemberClaim, Now, Outcome, PartitionId, Producer, TopicId};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
-use oncelog_store::meta::{CoordinatorStore, Meta};
+use oncelog_store::meta::{CoordinatorStore, MetaDb};
 use oncelog_store::os_disk::OsDisk;
 use rusqlite::Connection;
 
@@ -38,7 +38,7 @@ static KILLED: LazyLock<Killed> = LazyLock::new(|| {
     let mut meta = open(dir.path()).unwrap();
     let mut states = vec![(0, state(&meta))];
     for commit in every_row().chunks(2) {
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         commit.iter().for_each(|(key, value)| rows.put(key.clone(), Some(value.clone())));
         meta.commit(&rows).unwrap();
         states.push((meta.wal_bytes().unwrap(), state(&meta)));
@@ -47,12 +47,12 @@ static KILLED: LazyLock<Killed> = LazyLock::new(|| {
     Killed { dir, db, wal, states }
 });
 
-pub(crate) fn open(root: &Path) -> Result<Meta, StoreError> {
+pub(crate) fn open(root: &Path) -> Result<MetaDb, StoreError> {
     let disk: Arc<dyn Disk> = Arc::new(OsDisk::new(root).unwrap());
-    Meta::open(&disk, root, "cluster", NOW.wall_ms).map(|(meta, ..)| meta)
+    MetaDb::open(&disk, root, "cluster", NOW.wall_ms).map(|(meta, ..)| meta)
 }
 
-pub(crate) fn state(meta: &Meta) -> String {
+pub(crate) fn state(meta: &MetaDb) -> String {
     format!("{:?}", meta.load().unwrap())
 }
 
@@ -128,7 +128,7 @@ pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
         at_wall_ms: 1,
         expires_wall_ms: Some(2),
     };
-    let state = TxnState::Ongoing(Ongoing {
+    let state = TxnState::Ongoing(OngoingTxn {
         number: 2,
         parts: Arc::new([part].into()),
         groups: Arc::new(["g".into()].into()),
@@ -137,7 +137,8 @@ pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
         since_mono_ms: 0,
         lacks_records: false,
     });
-    let txn = Txn { producer, last_epoch: 1, previous_producer_id: -1, timeout_ms: 9, state, updated_wall_ms: 1 };
+    let txn =
+        TxnMetadata { producer, last_epoch: 1, previous_producer_id: -1, timeout_ms: 9, state, updated_wall_ms: 1 };
     let client = Arc::new(TxnClient::new(Some("c"), "127.0.0.1:1".to_owned()));
     let client =
         LastClient { client, seen_wall_ms: 1, owns_id: true, takeover: None, row_state: ClientRowState::Stored };

@@ -15,11 +15,11 @@ use kafka_protocol::messages::{
     AlterUserScramCredentialsRequest, CreateAclsRequest, CreateTopicsRequest, InitProducerIdRequest, JoinGroupRequest,
 };
 use kafka_protocol::protocol::{Request, StrBytes};
-use oncelog_broker::api::service::{Handled, Incoming, Peer, Service};
-use oncelog_broker::api::{Ctx, Handlers};
-use oncelog_config::{Config, Environment, Flags, ListenerName};
+use oncelog_broker::api::service::{ClientPeer, HandledRequest, IncomingRequest, RequestService};
+use oncelog_broker::api::{ApiHandlers, Ctx};
+use oncelog_config::{Config, ConfigFlags, Environment, ListenerName};
 use oncelog_engine::access::Principal;
-use oncelog_server::{Dependencies, Running, start};
+use oncelog_server::{BrokerDependencies, RunningBroker, start};
 use oncelog_wire::Api;
 use tokio::runtime::{Builder, Runtime};
 
@@ -43,8 +43,8 @@ thread_local! {
 }
 
 struct Broker {
-    running: Running,
-    handlers: Handlers,
+    running: RunningBroker,
+    handlers: ApiHandlers,
     config: Config,
     served: usize,
     _dir: tempfile::TempDir,
@@ -56,22 +56,22 @@ impl Broker {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("oncelog.toml"), SETTINGS).unwrap();
         let around = Environment { dir: dir.path().into(), ..Environment::default() };
-        let mut config = Config::load(&Flags::default(), &around).unwrap().config;
+        let mut config = Config::load(&ConfigFlags::default(), &around).unwrap().config;
         config.data_dir = dir.path().join("data");
         let running = started(&config).await;
         let ctx = Ctx { broker: Arc::clone(&running.broker), config: Arc::new(config.clone()), advertised: Vec::new() };
-        let mut broker = Self { running, handlers: Handlers::new(Arc::new(ctx)), config, served: 0, _dir: dir };
+        let mut broker = Self { running, handlers: ApiHandlers::new(Arc::new(ctx)), config, served: 0, _dir: dir };
         let init = InitProducerIdRequest::default().with_transactional_id(Some(name()));
         broker.ask(frames::request(&frame(&init.with_transaction_timeout_ms(60_000), 0)).unwrap()).await;
         broker
     }
 
-    async fn ask(&mut self, request: Incoming) {
+    async fn ask(&mut self, request: IncomingRequest) {
         self.served += 1;
         let (api, version) = (request.api, request.version);
         let principal = Principal::user(if request.correlation_id % 2 == 0 { "guest" } else { "admin" });
         let address = ([127, 0, 0, 1], 1).into();
-        let peer = Peer {
+        let peer = ClientPeer {
             address,
             listener: ListenerName::External,
             connection: 1,
@@ -88,13 +88,13 @@ impl Broker {
             pending.await
         };
         match reply {
-            Handled::Response(_) | Handled::Short(_) => {
+            HandledRequest::Response(_) | HandledRequest::Short(_) => {
                 let body = reply.to_body().unwrap();
                 assert_eq!(Ok(body.len()), (frames::codec(api).response)(version, body), "{api} {version}");
             }
-            Handled::WithFiles(_) => assert_eq!(api, Api::Fetch),
-            Handled::Nothing => assert_eq!(api, Api::Produce),
-            Handled::Close(why) => assert!(!why.contains("cannot be encoded"), "{api} {version}: {why}"),
+            HandledRequest::WithFiles(_) => assert_eq!(api, Api::Fetch),
+            HandledRequest::Nothing => assert_eq!(api, Api::Produce),
+            HandledRequest::Close(why) => assert!(!why.contains("cannot be encoded"), "{api} {version}: {why}"),
         }
     }
 
@@ -106,8 +106,9 @@ impl Broker {
     }
 }
 
-async fn started(config: &Config) -> Running {
-    let parts = Dependencies { on_broken: Box::new(|error| panic!("{error}")), ..Dependencies::real(config) };
+async fn started(config: &Config) -> RunningBroker {
+    let parts =
+        BrokerDependencies { on_broken: Box::new(|error| panic!("{error}")), ..BrokerDependencies::real(config) };
     start(config.clone(), parts).await.unwrap()
 }
 

@@ -46,11 +46,11 @@ fn check_message(message: &[u8]) {
     if let Ok(first) = scram::parse_client_first(message)
         && message.len() < 4000
     {
-        let again = scram::Client::new(Sha256, &first.user, "").first();
+        let again = scram::ScramClient::new(Sha256, &first.user, "").first();
         assert_eq!(scram::parse_client_first(&again).unwrap().user, first.user);
     }
     assert!(scram::parse_server_first(message).is_err() || scram::parse_client_final(message).is_err());
-    assert!(scram::Client::new(Sha256, "a", "b").verify(message).is_err());
+    assert!(scram::ScramClient::new(Sha256, "a", "b").verify(message).is_err());
     if let Ok(bearer) = oauth::parse(message) {
         let is_genuine = bearer.token.trim_end_matches('=') == *TOKEN;
         assert_eq!(user(&KEYS, bearer.token).is_some(), is_genuine);
@@ -64,7 +64,7 @@ fn check_exchange(first: &str, last: &str) {
         return;
     }
     let stored = scram::credential_from_salted(Sha256, &SALTED_PASSWORD, b"salt", 4096);
-    let (server, challenge) = scram::Server::new(Sha256, parsed, &stored);
+    let (server, challenge) = scram::ScramServer::new(Sha256, parsed, &stored);
     let challenge = String::from_utf8(challenge).unwrap();
     let nonce = scram::parse_server_first(challenge.as_bytes()).unwrap().nonce;
     let bare = first.splitn(3, ',').last().unwrap();

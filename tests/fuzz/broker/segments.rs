@@ -4,14 +4,14 @@ use std::hint::black_box;
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_engine::batch::marker::{self, Marker};
-use oncelog_engine::batch::{CodecBudget, Header, samples};
+use oncelog_engine::batch::marker::{self, TxnMarker};
+use oncelog_engine::batch::{BatchHeader, CodecBudget, samples};
 use oncelog_engine::log::{Incarnations, SegmentSettings};
-use oncelog_engine::partition::{Aborted, Partition};
+use oncelog_engine::partition::{AbortedTxn, PartitionState};
 use oncelog_engine::{Now, Outcome, Producer, TopicId};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
-use oncelog_store::log::{FindingKind, Log, LogFacts, LogRead, ReadMode, ReadOutcome, Replay, Tail, verify};
+use oncelog_store::log::{CrashTail, FindingKind, Log, LogFacts, LogRead, LogVisitor, ReadMode, ReadOutcome, verify};
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 
 use super::batches::payload;
@@ -25,14 +25,14 @@ pub(crate) const SETTINGS: SegmentSettings = SegmentSettings {
     segment_ms: i64::MAX,
 };
 
-struct State(Partition);
+struct State(PartitionState);
 
-impl Replay for State {
+impl LogVisitor for State {
     fn snapshot(&mut self, bytes: &[u8]) -> bool {
         self.0.restore(bytes, Now::default()).is_ok()
     }
 
-    fn batch(&mut self, header: &Header, control: Option<&[u8]>) -> Option<Aborted> {
+    fn batch(&mut self, header: &BatchHeader, control: Option<&[u8]>) -> Option<AbortedTxn> {
         self.0.replay(header, control, Now::default())
     }
 }
@@ -40,15 +40,21 @@ impl Replay for State {
 /// A record of the writes to the log.
 #[derive(Default)]
 struct History {
-    batches: Vec<(Header, Vec<u8>)>,
-    aborted: Vec<Aborted>,
+    batches: Vec<(BatchHeader, Vec<u8>)>,
+    aborted: Vec<AbortedTxn>,
 }
 
 pub(crate) fn check(input: &[u8]) {
     let mut choices = Choices(input);
     let starts = Incarnations::up_to(1);
-    let mut how =
-        LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &starts };
+    let mut how = LogFacts {
+        point: None,
+        log_start: 0,
+        clean: false,
+        proven_end: 0,
+        tail: CrashTail::MayBeTorn,
+        starts: &starts,
+    };
     let (memory, history) = write(&mut choices, &mut how);
     let cuts = [PowerCut::LoseNothing, PowerCut::LoseAll, PowerCut::Seed(choices.byte().into())];
     let cut = choices.pick(&cuts);
@@ -103,17 +109,17 @@ pub(crate) fn check(input: &[u8]) {
 }
 
 fn open(disk: &MemDisk, how: LogFacts<'_>) -> Result<Log, StoreError> {
-    let mut state = State(Partition::new(0, 0));
+    let mut state = State(PartitionState::new(0, 0));
     Log::open(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, how, &mut state).map(|(log, _)| log)
 }
 
 fn write(choices: &mut Choices<'_>, how: &mut LogFacts<'_>) -> (MemDisk, History) {
     let disk = MemDisk::default();
     let mut log = Log::create(Arc::new(disk.clone()), Path::new(DIR), TopicId([7; 16]), 1, SETTINGS).unwrap();
-    let (mut state, mut history) = (State(Partition::new(0, 0)), History::default());
+    let (mut state, mut history) = (State(PartitionState::new(0, 0)), History::default());
     for _ in 0..choices.below(20) {
         let batch = batch(choices.byte(), log.next_offset());
-        let header = Header::read(&batch).unwrap();
+        let header = BatchHeader::read(&batch).unwrap();
         log.append(std::slice::from_ref(&batch), 0).unwrap();
         if let Some(aborted) = state.batch(&header, Some(&batch)) {
             log.record_aborted(aborted);
@@ -140,14 +146,14 @@ fn write(choices: &mut Choices<'_>, how: &mut LogFacts<'_>) -> (MemDisk, History
 
 pub(crate) fn batch(choice: u8, base_offset: i64) -> Vec<u8> {
     let (producer, count) = (Producer { id: i64::from(choice % 2), epoch: 0 }, i32::from(choice / 16 % 3) + 1);
-    let end = |outcome| marker::write(&Marker { producer, outcome, coordinator_epoch: 1 }, base_offset, 1, 0, false);
+    let end = |outcome| marker::write(&TxnMarker { producer, outcome, coordinator_epoch: 1 }, base_offset, 1, 0, false);
     let (base_timestamp, max_timestamp) = (base_offset, base_offset + i64::from(count) - 1);
-    let plain = Header { base_offset, leader_epoch: 1, base_timestamp, max_timestamp, ..samples::header(count) };
+    let plain = BatchHeader { base_offset, leader_epoch: 1, base_timestamp, max_timestamp, ..samples::header(count) };
     let header = match choice / 2 % 8 {
         0 | 1 => return end(Outcome::Abort).to_vec(),
         2 => return end(Outcome::Commit).to_vec(),
         3 => plain,
-        _ => Header { attributes: 1 << 4, producer_id: producer.id, producer_epoch: 0, base_sequence: 0, ..plain },
+        _ => BatchHeader { attributes: 1 << 4, producer_id: producer.id, producer_epoch: 0, base_sequence: 0, ..plain },
     };
     samples::assemble(&header, &payload(count))
 }

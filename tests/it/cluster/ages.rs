@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::Objects;
+use oncelog_cluster::backend::BucketObjects;
 use oncelog_cluster::memory::{BucketFault, MemJournal, MemObjects};
 use oncelog_cluster::{
-    HeartbeatWriter, Pace, ReachableKind, RestoreRequest, Restored, inspect_replica, leave, reachable_states, timestamp,
+    HeartbeatWriter, LeaderPace, ReachableKind, RestoreRequest, RestoreResult, inspect_replica, leave,
+    reachable_states, timestamp,
 };
 use oncelog_test_support::child::eventually;
 
@@ -74,7 +75,7 @@ const ALL_BUT_RECORDS: HasArrived = |name, bytes| !name.contains("/data/") || by
 
 /// Follows the advice of a restore that is refused.
 #[track_caller]
-fn restore_as_offered(back_ends: &MemBackEnds) -> Restored {
+fn restore_as_offered(back_ends: &MemBackEnds) -> RestoreResult {
     let at_wall_ms = dry_run(back_ends, FORCED).outcome.whole_wall_ms;
     let said = dry_run(back_ends, PLAIN).objections.remove(0);
     assert_refused(run(back_ends, PLAIN), &said);
@@ -178,7 +179,7 @@ fn a_repeated_restore_says_the_same_and_its_undo_undoes() {
             let first = dry_run(&back_ends, request).outcome;
             interrupt(&back_ends, request, manifests);
             let again = run(&back_ends, request).unwrap();
-            assert_eq!(Restored { live_bytes: first.live_bytes, ..again }, first, "{name}, {manifests} manifests");
+            assert_eq!(RestoreResult { live_bytes: first.live_bytes, ..again }, first, "{name}, {manifests} manifests");
             assert_eq!(first.undo_wall_ms.is_some(), at_wall_ms.is_some());
             if manifests == 2 {
                 assert_eq!(transactions_in(&mut broker, &back_ends), 1, "{name}");
@@ -193,7 +194,7 @@ fn a_repeated_restore_says_the_same_and_its_undo_undoes() {
 fn every_listed_state_can_be_restored() {
     let aged = Aged::new(false);
     let back_ends = MemBackEnds { journal: aged.journal.fork(), objects: aged.replica(1, ALL_BUT_RECORDS) };
-    let objects: Arc<dyn Objects> = Arc::new(back_ends.objects.clone());
+    let objects: Arc<dyn BucketObjects> = Arc::new(back_ends.objects.clone());
     let listed = reachable_states(&objects, Some(Box::new(back_ends.journal.clone()))).unwrap();
     let kinds: Vec<ReachableKind> = listed.states.iter().map(|state| state.kind).collect();
     assert_eq!(kinds, [[ReachableKind::Checkpoint; 4].as_slice(), &[ReachableKind::Journal]].concat());
@@ -209,8 +210,8 @@ fn every_listed_state_can_be_restored() {
 fn an_idle_leaders_replica_stays_current_until_something_changes() {
     let (broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = HOUR_MS);
     let writer = &broker.running().broker.leadership().unwrap().writer;
-    let objects: Arc<dyn Objects> = Arc::new(ReadOnly(broker.back_ends.objects.clone()));
-    let mut heartbeat_writer = HeartbeatWriter::new(Pace { checkpoint_interval_ms: HOUR_MS, lease_ms: 1_000 });
+    let objects: Arc<dyn BucketObjects> = Arc::new(ReadOnly(broker.back_ends.objects.clone()));
+    let mut heartbeat_writer = HeartbeatWriter::new(LeaderPace { checkpoint_interval_ms: HOUR_MS, lease_ms: 1_000 });
     let mut idle_ms = |is_cut_off| {
         let saved_wall_ms = newest_wall_ms(&broker.back_ends);
         eventually("a later time", || (Clock::system().wall_ms() > saved_wall_ms).then_some(()));

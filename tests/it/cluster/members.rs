@@ -28,9 +28,9 @@ use oncelog_config::{
     AdminAuth, Config, ConsoleBind, DeclaredAcl, DeclaredTopic, HostPort, ListenerName, Mechanism, Secret,
 };
 use oncelog_engine::access::{CredentialChange, ScramMechanism};
-use oncelog_runtime::audit::Author;
-use oncelog_runtime::cluster::{Contact, Description, NextLeader, Standing};
-use oncelog_server::{BackEnds, Dependencies, Running, StartError, start};
+use oncelog_runtime::audit::ChangeAuthor;
+use oncelog_runtime::cluster::{BrokerDescription, CacheWarmth, MemberContact, NextLeader};
+use oncelog_server::{BackEnds, BrokerDependencies, RunningBroker, StartError, start};
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use oncelog_test_support::error_codes::{
     COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, FETCH_SESSION_ID_NOT_FOUND, INVALID_REPLICA_ASSIGNMENT,
@@ -58,7 +58,7 @@ pub(crate) struct Follower {
     kafka: SocketAddr,
     admin: SocketAddr,
     console: SocketAddr,
-    started: JoinHandle<Result<Running, StartError>>,
+    started: JoinHandle<Result<RunningBroker, StartError>>,
     runtime: Runtime,
     dir: TempDir,
 }
@@ -100,8 +100,9 @@ fn follower_on(leader: &TestBroker, node_id: i32, back_ends: BackEnds, change: i
     let follower = start_follower(leader, node_id, back_ends, change);
     eventually("a ready follower", || page(&follower.admin.to_string(), "/readyz"));
     let view = || leader.running().broker.leadership().unwrap().membership.view();
-    let is_listed =
-        |it: &Description| it.node == node_id && it.condition.standing == Standing::Warm && !it.condition.is_isolated;
+    let is_listed = |it: &BrokerDescription| {
+        it.node == node_id && it.condition.standing == CacheWarmth::Warm && !it.condition.is_isolated
+    };
     eventually("a warm member", || view().members.iter().any(is_listed).then_some(()));
     follower
 }
@@ -131,8 +132,12 @@ fn spawn_follower(
     own.console.bind = ConsoleBind::Required(HostPort::new("127.0.0.1", console.port()));
     (own.admin.bind.port, own.cluster.node_id, own.cluster.rack) = (admin.port(), node_id, Some(format!("r{node_id}")));
     change(&mut own);
-    let dependencies =
-        Dependencies { clock, back_ends: Some(back_ends), on_broken: Box::new(|_| {}), ..Dependencies::real(&own) };
+    let dependencies = BrokerDependencies {
+        clock,
+        back_ends: Some(back_ends),
+        on_broken: Box::new(|_| {}),
+        ..BrokerDependencies::real(&own)
+    };
     let started = runtime.spawn(async move {
         start(own, dependencies).await.inspect_err(|error| eprintln!("node {node_id} does not start: {error}"))
     });
@@ -153,7 +158,7 @@ fn find_coordinator(client: &mut Client) -> (i16, i32) {
     (found.error_code, found.node_id.0)
 }
 
-fn contact(leader: &TestBroker) -> Contact {
+fn contact(leader: &TestBroker) -> MemberContact {
     let members = leader.running().broker.leadership().unwrap().membership.view().members;
     members.iter().find(|member| member.leads).unwrap().contact.clone().unwrap()
 }
@@ -357,7 +362,7 @@ fn set_password(leader: &TestBroker, runtime: &Runtime, password: &str) {
     let mechanism = ScramMechanism::Sha256;
     let credential = Some(scram::credential(mechanism, password.as_bytes(), scram::DEFAULT_ITERATIONS));
     let change = vec![CredentialChange { user: "alice".to_owned(), mechanism, credential }];
-    let altered = runtime.block_on(leader.running().broker.alter_credentials(&Author::settings(), change));
+    let altered = runtime.block_on(leader.running().broker.alter_credentials(&ChangeAuthor::settings(), change));
     assert_eq!(altered.unwrap()[0].1, Ok(()));
 }
 
@@ -387,7 +392,7 @@ fn a_follower_logs_clients_in_by_the_newest_password_and_forwards_their_principa
     let mut client = Client::connect(follower.kafka);
     assert_eq!((log_in(&mut client, "third"), client.create_topic("t", 1)), (Some(0), TOPIC_AUTHORIZATION_FAILED));
     let acl = DeclaredAcl::read_all("allow alice Create topic t").unwrap().remove(0).0;
-    follower.runtime.block_on(leader.running().broker.create_acls(&Author::settings(), vec![acl])).unwrap();
+    follower.runtime.block_on(leader.running().broker.create_acls(&ChangeAuthor::settings(), vec![acl])).unwrap();
     assert_eq!([client.create_topic("t", 1), client.create_topic("u", 1)], [0, TOPIC_AUTHORIZATION_FAILED]);
 }
 
@@ -401,7 +406,10 @@ fn deleting_a_user_closes_its_connections_on_every_member_and_a_new_password_doe
     set_password(&leader, &follower.runtime, "second");
     assert_eq!(clients.each_mut().map(|client| client.api_versions().error_code), [0; 2]);
     let change = CredentialChange { user: "alice".to_owned(), mechanism: ScramMechanism::Sha256, credential: None };
-    follower.runtime.block_on(leader.running().broker.alter_credentials(&Author::settings(), vec![change])).unwrap();
+    follower
+        .runtime
+        .block_on(leader.running().broker.alter_credentials(&ChangeAuthor::settings(), vec![change]))
+        .unwrap();
     for client in clients {
         assert_eq!(client.ended().received, b"");
     }
@@ -435,7 +443,7 @@ fn a_follower_that_is_cut_off_logs_nobody_in_once_a_change_is_answered() {
 #[test]
 fn only_a_member_can_use_the_tunnel() {
     let leader = leader(|_| {});
-    let Contact { tunnel, certificate, .. } = contact(&leader);
+    let MemberContact { tunnel, certificate, .. } = contact(&leader);
     let (at, stranger) = ((tunnel.host.as_str(), tunnel.port), MemberKey::generate().unwrap());
     let mut plain = oncelog_test_support::child::connect(at).unwrap();
     plain.write_all(&leader.connect().framed(11, &fetch_request("t", 0, 0, ReadCommitted))).unwrap();
@@ -535,7 +543,8 @@ fn a_wrong_declaration_stops_a_follower_before_it_is_ready() {
     let configs = [("retention.mss".to_owned(), "1".to_owned())].into_iter().collect();
     (own.cluster.node_id, own.create_topics) =
         (2, vec![DeclaredTopic { name: "t".to_owned(), partitions: None, configs }]);
-    let dependencies = Dependencies { back_ends: Some(leader.back_ends.connect()), ..Dependencies::real(&own) };
+    let dependencies =
+        BrokerDependencies { back_ends: Some(leader.back_ends.connect()), ..BrokerDependencies::real(&own) };
     let started = async { tokio::time::timeout(Duration::from_secs(30), start(own, dependencies)).await };
     let refused = Runtime::new().unwrap().block_on(started).expect("it follows").err().unwrap();
     assert!(refused.to_string().contains("retention.mss"), "{refused}");

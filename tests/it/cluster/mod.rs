@@ -14,12 +14,14 @@ use std::sync::{Arc, Mutex};
 
 use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest};
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::Objects;
+use oncelog_cluster::backend::BucketObjects;
 use oncelog_cluster::memory::{MemJournal, MemObjects};
-use oncelog_cluster::{Bucket, Checkpoint, Claimed, Follower, RestoreRequest, Setup, Timing, restore};
+use oncelog_cluster::{
+    Bucket, CheckpointRun, ClaimResult, ClusterSetup, ClusterTiming, JournalFollower, RestoreRequest, restore,
+};
 use oncelog_config::Config;
 use oncelog_engine::Now;
-use oncelog_server::{BackEnds, Dependencies, start};
+use oncelog_server::{BackEnds, BrokerDependencies, start};
 use oncelog_test_support::child::side_by_side;
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use oncelog_test_support::error_codes::{INVALID_PRODUCER_ID_MAPPING, KAFKA_STORAGE_ERROR, NOT_LEADER_OR_FOLLOWER};
@@ -114,15 +116,15 @@ impl MemBackEnds {
     }
 
     /// Describes a command that waits for nothing.
-    pub(crate) fn setup(&self, dir: &TempDir) -> Setup {
+    pub(crate) fn setup(&self, dir: &TempDir) -> ClusterSetup {
         let setup = self.connect().setup(&config(dir), dir.path(), &Clock::system()).unwrap();
-        Setup { timing: Arc::new(Hurried(Arc::clone(&setup.timing))), ..setup }
+        ClusterSetup { timing: Arc::new(Hurried(Arc::clone(&setup.timing))), ..setup }
     }
 }
 
-struct Hurried(Arc<dyn Timing>);
+struct Hurried(Arc<dyn ClusterTiming>);
 
-impl Timing for Hurried {
+impl ClusterTiming for Hurried {
     fn now(&self) -> Now {
         self.0.now()
     }
@@ -132,17 +134,17 @@ impl Timing for Hurried {
 
 /// Lets the lease of the last leader pass many times faster, while the broker only follows.
 pub(crate) struct QuickLease {
-    real: Arc<dyn Timing>,
+    real: Arc<dyn ClusterTiming>,
     skipped_ms: AtomicI64,
 }
 
 impl QuickLease {
-    pub(crate) fn wrap(real: Arc<dyn Timing>) -> Arc<dyn Timing> {
+    pub(crate) fn wrap(real: Arc<dyn ClusterTiming>) -> Arc<dyn ClusterTiming> {
         Arc::new(Self { real, skipped_ms: AtomicI64::new(0) })
     }
 }
 
-impl Timing for QuickLease {
+impl ClusterTiming for QuickLease {
     fn now(&self) -> Now {
         let now = self.real.now();
         Now { mono_ms: now.mono_ms + self.skipped_ms.load(Ordering::SeqCst), ..now }
@@ -274,7 +276,8 @@ fn a_follower_keeps_its_ports_closed_until_the_leader_resigns() {
     // Only a resignation can end this lease within the test.
     (config.cluster.lease_ms, config.admin.bind.port) = (3_600_000, admin);
     config.listeners.open(oncelog_config::ListenerName::External).bind.port = port;
-    let dependencies = Dependencies { back_ends: Some(first.back_ends.connect()), ..Dependencies::real(&config) };
+    let dependencies =
+        BrokerDependencies { back_ends: Some(first.back_ends.connect()), ..BrokerDependencies::real(&config) };
     let second = runtime.spawn(start(config, dependencies));
     let admin = format!("127.0.0.1:{admin}");
     eventually("an open port", || page(&admin, "/livez"));
@@ -305,10 +308,12 @@ fn a_deposed_leader_gives_no_answer_that_it_could_get_wrong() {
         "confirmed records are still served"
     );
     assert_eq!(metric(&broker, "oncelog_ready"), 1.0);
-    let mut follower =
-        Box::new(Follower::start(&Setup { connect: journal.unaffected(), ..broker.back_ends.setup(&dir) }).unwrap());
+    let mut follower = Box::new(
+        JournalFollower::start(&ClusterSetup { connect: journal.unaffected(), ..broker.back_ends.setup(&dir) })
+            .unwrap(),
+    );
     while follower.poll().unwrap().frames > 0 {}
-    assert!(matches!(follower.claim().unwrap(), Claimed::Won(_)));
+    assert!(matches!(follower.claim().unwrap(), ClaimResult::Won(_)));
     journal.set_away(false);
     eventually("the leader ends", || broker.is_broken().then_some(()));
     crash(&mut broker);
@@ -610,7 +615,7 @@ fn the_bucket_alone_restores_whole_transactions() {
     crash(&mut broker);
     broker.back_ends = MemBackEnds { journal: MemJournal::default(), objects: broker.back_ends.objects.fork() };
     let dir = TempDir::new().unwrap();
-    let refused = Follower::start(&broker.back_ends.setup(&dir)).err().unwrap();
+    let refused = JournalFollower::start(&broker.back_ends.setup(&dir)).err().unwrap();
     assert!(refused.to_string().contains("oncelog cluster restore"), "{refused}");
     let forced = RestoreRequest { skips_leader_check: true, accepts_loss: true, ..RestoreRequest::default() };
     assert!(!restore(&broker.back_ends.setup(&dir), forced, &|_| {}).unwrap().has_journal);
@@ -628,7 +633,7 @@ fn a_damaged_checkpoint_costs_nothing_while_the_journal_reaches_back_to_another(
         let writer = Arc::clone(&broker.running().broker.leadership().unwrap().writer);
         for id in ["a", "b"] {
             commit(&mut client, id);
-            let mut checkpoint = Checkpoint::begin(&writer).unwrap();
+            let mut checkpoint = CheckpointRun::begin(&writer).unwrap();
             while checkpoint.step(&writer).unwrap().is_none() {}
         }
         drop(writer);
@@ -768,7 +773,7 @@ fn a_directory_belongs_to_one_mode() {
         broker.stop();
         let mut other = broker.config().clone();
         other.cluster.is_enabled = !is_cluster;
-        let dependencies = Dependencies::real(&other);
+        let dependencies = BrokerDependencies::real(&other);
         let refused = tokio::runtime::Runtime::new().unwrap().block_on(start(other, dependencies)).err().unwrap();
         assert!(refused.to_string().contains(expected), "{refused}");
     }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use oncelog_cluster::backend::{Objects, Outage};
+use oncelog_cluster::backend::{BucketObjects, Outage};
 use oncelog_cluster::memory::MemObjects;
-use oncelog_cluster::{Bucket, Checkpoint, LogRepair, RestoreRequest, restore};
+use oncelog_cluster::{Bucket, CheckpointRun, LogRepair, RestoreRequest, restore};
 use oncelog_config::Config;
 use oncelog_store::damage_notes;
-use oncelog_store::log::repair::Chosen;
+use oncelog_store::log::repair::ChosenOutcome;
 use oncelog_test_support::child::eventually;
 use oncelog_test_support::error_codes::KAFKA_STORAGE_ERROR;
 use tempfile::TempDir;
@@ -38,7 +38,7 @@ fn trim_journal(broker: &TestBroker) {
     let writer = &broker.running().broker.leadership().unwrap().writer;
     for _ in 0..3 {
         writer.confirm().unwrap();
-        let mut checkpoint = Checkpoint::begin(writer).unwrap();
+        let mut checkpoint = CheckpointRun::begin(writer).unwrap();
         let finished = std::iter::repeat_with(|| checkpoint.step(writer).unwrap()).flatten().next().unwrap();
         assert!(writer.trim(finished.at).unwrap());
     }
@@ -154,7 +154,7 @@ fn force(broker: &mut TestBroker) -> Vec<LogRepair> {
     broker.stop();
     let dir = TempDir::new().unwrap();
     // The lost offset could have been a marker, so the operator must say that the transaction went on.
-    let chosen = vec![Chosen { dir: "t-0".into(), offset: 0, outcome: None }].leak();
+    let chosen = vec![ChosenOutcome { dir: "t-0".into(), offset: 0, outcome: None }].leak();
     let request = RestoreRequest { skips_leader_check: true, accepts_loss: true, chosen, ..RestoreRequest::default() };
     let repairs = restore(&broker.back_ends.setup(&dir), request, &|_| {}).unwrap().repairs;
     broker.start_again(|_| {});

@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::{Halt, Listed, Objects, Position, Row, SharedJournal, Unavailable};
+use oncelog_cluster::backend::{
+    BucketObjects, FramePosition, FrameRow, HaltReason, ListedObject, SharedJournal, Unavailable,
+};
 use oncelog_cluster::memory::{BucketFault, MemJournal, MemObjects};
 use oncelog_cluster::{
-    Bucket, Checkpoint, Fenced, Follower, Preview, RescueUse, RestoreRequest, Restored, Setup, leave, preview, restore,
-    restore_into,
+    Bucket, CheckpointRun, ClusterSetup, JournalFollower, RescueUse, RestoreFencing, RestorePreview, RestoreRequest,
+    RestoreResult, leave, preview, restore, restore_into,
 };
 use oncelog_config::Config;
 use oncelog_store::StoreError;
@@ -41,7 +43,7 @@ const FINAL: RestoreRequest = RestoreRequest { is_final: true, ..FORCED };
 /// A bucket that a command must not change.
 pub(crate) struct ReadOnly(pub(crate) MemObjects);
 
-impl Objects for ReadOnly {
+impl BucketObjects for ReadOnly {
     fn put(&self, name: &str, _: Bytes) -> Result<(), Unavailable> {
         panic!("{name} is written")
     }
@@ -50,7 +52,7 @@ impl Objects for ReadOnly {
         self.0.get(name, range)
     }
 
-    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+    fn list(&self, folder: &str) -> Result<Vec<ListedObject>, Unavailable> {
         self.0.list(folder)
     }
 
@@ -86,7 +88,7 @@ pub(crate) fn stop_without_checkpoint(broker: &mut TestBroker) {
 
 pub(crate) fn checkpoint(broker: &TestBroker) {
     let writer = &broker.running().broker.leadership().unwrap().writer;
-    let mut checkpoint = Checkpoint::begin(writer).unwrap();
+    let mut checkpoint = CheckpointRun::begin(writer).unwrap();
     while checkpoint.step(writer).unwrap().is_none() {}
 }
 
@@ -108,21 +110,21 @@ pub(crate) fn fork(back_ends: &MemBackEnds) -> MemBackEnds {
 
 pub(crate) fn command<T>(
     back_ends: &MemBackEnds,
-    run: impl FnOnce(Setup) -> Result<T, StoreError>,
+    run: impl FnOnce(ClusterSetup) -> Result<T, StoreError>,
 ) -> Result<T, String> {
     let dir = TempDir::new().unwrap();
     run(back_ends.setup(&dir)).map_err(|error| error.to_string())
 }
 
-pub(crate) fn run(back_ends: &MemBackEnds, request: RestoreRequest) -> Result<Restored, String> {
+pub(crate) fn run(back_ends: &MemBackEnds, request: RestoreRequest) -> Result<RestoreResult, String> {
     command(back_ends, |setup| restore(&setup, request, &|_| {}))
 }
 
-fn reading_only(back_ends: &MemBackEnds, setup: Setup) -> Setup {
-    Setup { objects: Arc::new(ReadOnly(back_ends.objects.clone())), ..setup }
+fn reading_only(back_ends: &MemBackEnds, setup: ClusterSetup) -> ClusterSetup {
+    ClusterSetup { objects: Arc::new(ReadOnly(back_ends.objects.clone())), ..setup }
 }
 
-pub(crate) fn dry_run(back_ends: &MemBackEnds, request: RestoreRequest) -> Preview {
+pub(crate) fn dry_run(back_ends: &MemBackEnds, request: RestoreRequest) -> RestorePreview {
     let before = (back_ends.journal.positions(), back_ends.journal.halted());
     let said = command(back_ends, |setup| preview(&reading_only(back_ends, setup), request, None, &|_| {})).unwrap();
     assert_eq!((back_ends.journal.positions(), back_ends.journal.halted()), before);
@@ -170,12 +172,12 @@ fn a_leader_that_outlives_its_database_loses_nothing() {
         stop(broker);
     };
     let halted: Loss = |broker| {
-        broker.back_ends.journal.halt(&Halt::Loss("the database has lost confirmed data".to_owned())).unwrap();
+        broker.back_ends.journal.halt(&HaltReason::Loss("the database has lost confirmed data".to_owned())).unwrap();
         eventually("a restart", || broker.is_broken().then_some(()));
         crash(broker);
     };
     let replaced: Loss = |broker| {
-        let first = Row { at: Position::default(), body: Bytes::new() };
+        let first = FrameRow { at: FramePosition::default(), body: Bytes::new() };
         broker.back_ends.journal.recreate("another", &first).unwrap();
         eventually("a restart", || broker.is_broken().then_some(()));
         crash(broker);
@@ -194,7 +196,7 @@ fn a_leader_that_outlives_its_database_loses_nothing() {
         assert_eq!(bucket(&alone).manifests().unwrap(), manifests, "{name}: a starting broker would find the rescue");
         assert_refused(run(&alone, FINAL), "the cluster has lost its database");
         let restored = run(&alone, FORCED).unwrap();
-        assert_eq!((restored.rescue, restored.fenced), (RescueUse::Used, Fenced::Everybody), "{name}");
+        assert_eq!((restored.rescue, restored.fenced), (RescueUse::Used, RestoreFencing::Everybody), "{name}");
         assert!(is_marked(&alone), "{name}");
         assert_eq!(transactions_in(&mut broker, &alone), 3, "{name}");
     }
@@ -246,12 +248,12 @@ fn a_rescue_is_used_only_if_nothing_later_is_known() {
 /// Appends a well-formed group with these entries. `skipped` groups are missing before it.
 fn append_group(journal: &mut MemJournal, entries: &[u8], skipped: i64, predecessor: Option<i64>) {
     let last = journal.positions().pop().unwrap();
-    let at = Position { number: last.number + 1 + skipped, ..last };
+    let at = FramePosition { number: last.number + 1 + skipped, ..last };
     let header = [predecessor.unwrap_or(last.writer), 0, last.number].map(i64::to_be_bytes);
     let body = [&[1], header.as_flattened(), entries].concat();
     let place = [at.number, at.writer, at.lap].map(i64::to_be_bytes);
     let sum = crc32c::crc32c(&[place.as_flattened(), &body].concat());
-    assert_eq!(journal.append(last, &Row { at, body: [&body[..], &sum.to_be_bytes()].concat().into() }), Ok(true));
+    assert_eq!(journal.append(last, &FrameRow { at, body: [&body[..], &sum.to_be_bytes()].concat().into() }), Ok(true));
 }
 
 #[test]
@@ -309,7 +311,7 @@ fn a_dry_run_says_what_a_restore_does_and_changes_nothing() {
         (fork(&own), RestoreRequest { is_final: true, ..earlier }, true),
         (incomplete, PLAIN, true),
     ] {
-        let Preview { outcome, objections } = dry_run(&back_ends, request);
+        let RestorePreview { outcome, objections } = dry_run(&back_ends, request);
         assert_eq!(!objections.is_empty(), is_refused, "{objections:?}");
         assert_eq!(run(&back_ends, request), objections.first().map_or(Ok(outcome), |why| Err(why.clone())));
     }
@@ -325,7 +327,7 @@ fn a_copy_becomes_a_new_cluster_and_the_original_is_only_read() {
     let objects = original.back_ends.objects.clone();
     let copy = |into: &MemBackEnds, request| {
         let source = MemBackEnds { journal: into.journal.clone(), objects: objects.clone() };
-        let target: Arc<dyn Objects> = Arc::new(into.objects.clone());
+        let target: Arc<dyn BucketObjects> = Arc::new(into.objects.clone());
         command(&source, |setup| restore_into(&reading_only(&source, setup), request, &target, &|_| {}))
     };
     let own_database = MemBackEnds { journal: original.back_ends.journal.clone(), ..MemBackEnds::default() };
@@ -384,17 +386,17 @@ fn only_a_final_move_fences_nobody() {
     run(&has_run, PLAIN).unwrap();
     assert_eq!(transactions_in(&mut broker, &has_run), 3);
     let mut halted = fork(&stopped);
-    halted.journal.halt(&Halt::Loss("the database has lost confirmed data".to_owned())).unwrap();
+    halted.journal.halt(&HaltReason::Loss("the database has lost confirmed data".to_owned())).unwrap();
 
     for (name, back_ends, request, expected) in [
-        ("after leave", with_empty_database(&left), PLAIN, Ok(Fenced::Nobody)),
-        ("the released recipe", with_empty_database(&left), FORCED, Ok(Fenced::Nobody)),
-        ("back into the database that it has left", fork(&left), FORCED, Ok(Fenced::Nobody)),
-        ("declared", fork(&left_by_earlier_release), FINAL, Ok(Fenced::Nobody)),
-        ("not declared", fork(&left_by_earlier_release), FORCED, Ok(Fenced::Everybody)),
-        ("a second time", with_empty_database(&has_run), FORCED, Ok(Fenced::Everybody)),
-        ("back to the time of leave", fork(&has_run), left_at, Ok(Fenced::Everybody)),
-        ("without leave", fork(&stopped), PLAIN, Ok(Fenced::Everybody)),
+        ("after leave", with_empty_database(&left), PLAIN, Ok(RestoreFencing::Nobody)),
+        ("the released recipe", with_empty_database(&left), FORCED, Ok(RestoreFencing::Nobody)),
+        ("back into the database that it has left", fork(&left), FORCED, Ok(RestoreFencing::Nobody)),
+        ("declared", fork(&left_by_earlier_release), FINAL, Ok(RestoreFencing::Nobody)),
+        ("not declared", fork(&left_by_earlier_release), FORCED, Ok(RestoreFencing::Everybody)),
+        ("a second time", with_empty_database(&has_run), FORCED, Ok(RestoreFencing::Everybody)),
+        ("back to the time of leave", fork(&has_run), left_at, Ok(RestoreFencing::Everybody)),
+        ("without leave", fork(&stopped), PLAIN, Ok(RestoreFencing::Everybody)),
         ("with --at", fork(&has_run), RestoreRequest { is_final: true, ..left_at }, Err("--at leaves out")),
         ("without the journal", with_empty_database(&stopped), FINAL, Err("a leader has gone on")),
         ("after a loss", halted, FINAL, Err("halted over a loss")),
@@ -402,7 +404,7 @@ fn only_a_final_move_fences_nobody() {
         match expected {
             Ok(fenced) => {
                 assert_eq!(run(&back_ends, request).unwrap().fenced, fenced, "{name}");
-                assert_eq!(is_marked(&back_ends), fenced == Fenced::Everybody, "{name}");
+                assert_eq!(is_marked(&back_ends), fenced == RestoreFencing::Everybody, "{name}");
             }
             Err(why) => assert_refused(run(&back_ends, request), why),
         }
@@ -411,7 +413,7 @@ fn only_a_final_move_fences_nobody() {
     run(&stopped, PLAIN).unwrap();
     command(&stopped, |setup| leave(&setup, PLAIN, &|_| {})).unwrap();
     let moved = with_empty_database(&stopped);
-    assert_eq!(run(&moved, PLAIN).unwrap().fenced, Fenced::Nobody);
+    assert_eq!(run(&moved, PLAIN).unwrap().fenced, RestoreFencing::Nobody);
     assert!(is_marked(&moved), "a final move has removed the mark of an earlier restore");
 }
 
@@ -443,7 +445,7 @@ fn a_copy_has_the_state_just_before_a_deletion() {
     let (mut broker, deleted_ms) = after_a_deletion();
     let copy = MemBackEnds::default();
     let source = MemBackEnds { journal: copy.journal.clone(), objects: broker.back_ends.objects.clone() };
-    let target: Arc<dyn Objects> = Arc::new(copy.objects.clone());
+    let target: Arc<dyn BucketObjects> = Arc::new(copy.objects.clone());
     let request = RestoreRequest { at_wall_ms: Some(deleted_ms), ..PLAIN };
     command(&source, |setup| restore_into(&reading_only(&source, setup), request, &target, &|_| {})).unwrap();
     assert_eq!(transactions_in(&mut broker, &copy), 1);
@@ -462,7 +464,7 @@ fn a_stale_copy_of_the_bucket_does_not_replace_a_sound_journal() {
     });
     stop(&mut broker);
     let stale = MemBackEnds { journal: broker.back_ends.journal.fork(), objects: copy };
-    let started = command(&stale, |setup| Follower::start(&setup).map(drop)).unwrap_err();
+    let started = command(&stale, |setup| JournalFollower::start(&setup).map(drop)).unwrap_err();
     assert!(started.contains("stale copy") && !started.contains("restore"), "{started}");
     let before = stale.journal.positions();
     assert_refused(run(&stale, PLAIN), "stale copy");
@@ -500,7 +502,7 @@ fn a_broker_does_not_join_on_an_old_primary_that_answers_alone() {
     let join = |journal| {
         let dir = TempDir::new().unwrap();
         let back_ends = MemBackEnds { journal, objects: broker.back_ends.objects.clone() };
-        oncelog_cluster::Follower::join(&back_ends.setup(&dir)).map(drop)
+        oncelog_cluster::JournalFollower::join(&back_ends.setup(&dir)).map(drop)
     };
     let refused = join(old_primary);
     assert!(

@@ -1,7 +1,7 @@
 //! Topics changed, records sent and transactions ended through the console.
 
 use oncelog_config::ListenerName;
-use oncelog_engine::partition::{Grant, MarkerRequest};
+use oncelog_engine::partition::{MarkerRequest, WriteGrant};
 use oncelog_engine::{Outcome, Producer};
 use oncelog_runtime::messages::{Outgoing, PartitionMessage};
 use serde_json::json;
@@ -95,7 +95,7 @@ fn a_transaction_that_no_coordinator_knows_is_ended() {
     let (inside, (_, lost)) = (&broker.running().broker, client.init_producer(None, 0));
     let producer = Producer { id: lost.id, epoch: lost.epoch };
     let grant =
-        Grant { txn: "lost".into(), producer, txn_no: 1 << 40, started_wall_ms: 0, carrier: Default::default() };
+        WriteGrant { txn: "lost".into(), producer, txn_no: 1 << 40, started_wall_ms: 0, carrier: Default::default() };
     let part = inside.catalog().part_id("t", 0).unwrap();
     inside.router().deliver(Outgoing::Partition(part, PartitionMessage::Grant(grant)));
     assert_eq!(client.produce("t", 0, Some("lost"), &Batch::transactional(lost, 0, 1)).code, 0);

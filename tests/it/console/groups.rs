@@ -3,7 +3,7 @@
 use oncelog_clock::Clock;
 use oncelog_engine::Refusal;
 use oncelog_engine::coordinator::offsets::OffsetReset;
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::ChangeAuthor;
 use serde_json::json;
 
 use super::{fields, list, open, with_topic};
@@ -73,7 +73,7 @@ fn a_reset_changes_only_what_the_operator_saw() {
     // The coordinator refuses a reset if the group has changed since the console read it.
     let (inside, runtime) = (&broker.running().broker, tokio::runtime::Builder::new_current_thread().build().unwrap());
     let part = inside.catalog().part_id("t", 0).unwrap();
-    let author = Author::settings();
+    let author = ChangeAuthor::settings();
     let late = |before| {
         runtime.block_on(inside.reset_offsets(&author, "g".into(), vec![OffsetReset { part, before, offset: 0 }]))
     };

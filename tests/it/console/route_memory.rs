@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use oncelog_broker::net::tunnel::HttpPort;
-use oncelog_http::routes::{self, Route};
+use oncelog_http::routes::{self, HttpRoute};
 use oncelog_test_support::error_codes::POLICY_VIOLATION;
 
 use crate::console::OWN;
@@ -78,7 +78,7 @@ fn peak_mib(server: &Server) -> u64 {
 }
 
 /// Sends the first query that the route accepts: for its longest page, for a record, or none.
-fn call(port: HttpPort, at: SocketAddr, route: &Route) -> u16 {
+fn call(port: HttpPort, at: SocketAddr, route: &HttpRoute) -> u16 {
     let path: Vec<&str> = route.path.split('/').map(|it| if it.starts_with('{') { "0" } else { it }).collect();
     let status = |query: &str| {
         // The admin port takes no change that has an `Origin`.
@@ -103,7 +103,7 @@ fn every_route_at_once_stays_within_the_limit_of_a_full_broker() {
     let admin: SocketAddr = server.admin().parse().unwrap();
     let _consumers = fill(&server);
     assert!(server.page("/metrics").unwrap().contains(r#"oncelog_group_lag_seconds{group="zzz""#));
-    let mut all: Vec<&Route> = routes::all().collect();
+    let mut all: Vec<&HttpRoute> = routes::all().collect();
     // The changes delete what the reads are to find.
     all.sort_by_key(|route| route.method != "GET");
     let mut answered = BTreeSet::new();

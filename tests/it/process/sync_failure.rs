@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use oncelog_broker::telemetry;
 use oncelog_config::{Config, HostPort, ListenerName, OnSyncFailure};
-use oncelog_server::{Dependencies, start};
-use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_server::{BrokerDependencies, start};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, DiskFaults, FaultyDisk, Operation};
 use oncelog_test_support::error_codes::{
     CONCURRENT_TRANSACTIONS, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR,
 };
@@ -49,7 +49,7 @@ fn a_broker_on_a_faulty_disk() {
         config.on_sync_failure = OnSyncFailure::Exit;
     }
     let _telemetry = telemetry::init(&config).unwrap();
-    let (faults, mut parts) = (DiskFaults::default(), Dependencies::real(&config));
+    let (faults, mut parts) = (DiskFaults::default(), BrokerDependencies::real(&config));
     let own = faults.clone();
     parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own)));
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
@@ -71,7 +71,7 @@ fn arm_when_told(file: &Path, faults: &DiskFaults, stop: &AtomicBool) {
         if let Ok(path) = std::fs::read_to_string(file)
             && !path.is_empty()
         {
-            faults.add(Rule::once(Operation::Sync, &path, DiskFault::Io));
+            faults.add(DiskFaultRule::once(Operation::Sync, &path, DiskFault::Io));
             #[expect(clippy::disallowed_methods, reason = "a test's own file")]
             std::fs::remove_file(file).unwrap();
         }

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kafka_protocol::messages::FetchRequest;
-use oncelog_broker::api::{Ctx, Handlers};
-use oncelog_broker::net::{NetLimits, Network, NoopObserver, Security};
+use oncelog_broker::api::{ApiHandlers, Ctx};
+use oncelog_broker::net::{ListenerSecurity, NetLimits, NetworkState, NoopObserver};
 use oncelog_clock::Clock;
 use oncelog_config::ListenerName;
-use oncelog_runtime::reading::log_reads::{Delivery, Selector};
-use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_runtime::reading::log_reads::{BatchDelivery, BatchSelector};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, DiskFaults, FaultyDisk, Operation};
 use oncelog_test_support::error_codes::{KAFKA_STORAGE_ERROR, UNSUPPORTED_COMPRESSION_TYPE};
 
 use crate::broker::TestBroker;
@@ -24,7 +24,7 @@ use crate::raw::{Client, Sent};
 use crate::sign_in::SignIn;
 use crate::topics::retention::{START_MS, by_hand};
 
-const FROM_FILE: Selector = Selector { delivery: Delivery::FromFile, skipped: None };
+const FROM_FILE: BatchSelector = BatchSelector { delivery: BatchDelivery::FromFile, skipped: None };
 /// The memory charged for one partition's records when they are sent from a file.
 const CHARGE: usize = 128 << 10;
 /// This many batches exceed a connection's buffers.
@@ -193,7 +193,7 @@ fn an_answer_that_has_begun_arrives_whole() {
             "eviction" => evict(&broker),
             "sendfile fails" => {
                 evict(&broker);
-                faults.add(Rule::once(Operation::Read, ".log", DiskFault::Io));
+                faults.add(DiskFaultRule::once(Operation::Read, ".log", DiskFault::Io));
             }
             "topic replaced" => {
                 assert_eq!(admin.delete_topic("t"), 0);
@@ -308,7 +308,7 @@ fn an_answer_is_not_completed_if_its_records_come_back_changed_from_the_device()
         faults.set_all_cached(false);
         flip(&broker, (MANY - 2) * size + byte);
         if !can_sendfile {
-            faults.add(Rule::once(Operation::Read, ".log", DiskFault::Io));
+            faults.add(DiskFaultRule::once(Operation::Read, ".log", DiskFault::Io));
         }
         let received = client.ended().received;
         let promised = u32::from_be_bytes(received[..4].try_into().unwrap());
@@ -323,13 +323,13 @@ fn after_a_read_error_in_an_answer_records_are_read_before_they_are_promised() {
     let mut client = broker.connect();
     let bytes = fill(&mut client, MANY) * MANY;
     begin(&broker, &mut client);
-    faults.add(Rule::always(Operation::Read, ".log", DiskFault::Io));
+    faults.add(DiskFaultRule::always(Operation::Read, ".log", DiskFault::Io));
     assert!(client.ended().received.len() < bytes);
     faults.clear();
     let mut client = broker.connect();
     client.send(12, &request(0, ALL));
     await_held(&broker, bytes);
-    faults.add(Rule::always(Operation::Read, ".log", DiskFault::Io));
+    faults.add(DiskFaultRule::always(Operation::Read, ".log", DiskFault::Io));
     assert_eq!(fetch(&mut broker.connect(), 0, ALL).code, KAFKA_STORAGE_ERROR);
 }
 
@@ -340,12 +340,18 @@ fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
     let config = Arc::new(broker.config().clone());
     let ctx = Ctx { broker: Arc::clone(&broker.running().broker), config, advertised: Vec::new() };
     let limits = NetLimits { stall: Duration::from_millis(20), ..NetLimits::default() };
-    let edge = Network::new(Arc::new(Handlers::new(Arc::new(ctx))), Arc::new(NoopObserver), limits);
+    let edge = NetworkState::new(Arc::new(ApiHandlers::new(Arc::new(ctx))), Arc::new(NoopObserver), limits);
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let mut client = Client::connect(listener.local_addr().unwrap());
     let (_stop, stopping) = tokio::sync::watch::channel(false);
-    runtime.spawn(oncelog_broker::net::serve(listener, ListenerName::External, Security::default(), edge, stopping));
+    runtime.spawn(oncelog_broker::net::serve(
+        listener,
+        ListenerName::External,
+        ListenerSecurity::default(),
+        edge,
+        stopping,
+    ));
     begin(&broker, &mut client);
     assert_eq!(broker.connect().delete_topic("t"), 0);
     await_held(&broker, 0);
@@ -354,7 +360,7 @@ fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
 
 #[test]
 fn beyond_256_transfers_records_are_copied() {
-    use oncelog_runtime::reading::log_reads::{ReadRange, Selected};
+    use oncelog_runtime::reading::log_reads::{ReadRange, SelectedBatches};
 
     let (test, _faults) = with_faults();
     let size = fill(&mut test.connect(), 1);
@@ -373,8 +379,8 @@ fn beyond_256_transfers_records_are_copied() {
         for _ in 0..257 {
             all.push(select().await);
         }
-        assert_eq!(all.iter().position(|selected| matches!(selected, Selected::Read(_))), Some(256));
+        assert_eq!(all.iter().position(|selected| matches!(selected, SelectedBatches::Read(_))), Some(256));
         all.clear();
-        assert!(matches!(select().await, Selected::File(..)));
+        assert!(matches!(select().await, SelectedBatches::File(..)));
     });
 }

@@ -1,7 +1,7 @@
 //! With several listeners, each client gets the advertised address of the listener that it connected to.
 
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest, FindCoordinatorRequest};
-use oncelog_config::{Config, Environment, Flags, HostPort, ListenerName};
+use oncelog_config::{Config, ConfigFlags, Environment, HostPort, ListenerName};
 use oncelog_engine::SortedMap;
 
 use crate::broker::TestBroker;
@@ -22,7 +22,7 @@ fn each_client_is_sent_to_the_address_of_its_own_listener() {
     let vars =
         VARIABLES.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect::<SortedMap<_, _>>();
     let around = Environment { vars, ..Environment::default() };
-    let listeners = Config::load(&Flags::default(), &around).unwrap().config.listeners;
+    let listeners = Config::load(&ConfigFlags::default(), &around).unwrap().config.listeners;
     let broker = TestBroker::with(|config| config.listeners = listeners);
     let listening = &broker.running().listening;
     assert_eq!(listening.len(), ADVERTISED.len());
@@ -44,7 +44,7 @@ fn each_client_is_sent_to_the_address_of_its_own_listener() {
 fn the_port_opens_before_the_data_directory_only_if_that_is_empty() {
     let address = std::net::SocketAddr::from(([127, 0, 0, 1], crate::process::child::free_port()));
     let (attempts, attempted) = std::sync::mpsc::channel();
-    let connect_meanwhile = |parts: &mut oncelog_server::Dependencies| {
+    let connect_meanwhile = |parts: &mut oncelog_server::BrokerDependencies| {
         let attempts = attempts.clone();
         parts.wrap_disk = Box::new(move |disk| {
             let ask = |mut client: Client| (client.send(0, &ApiVersionsRequest::default()), client);

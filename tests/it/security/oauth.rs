@@ -9,8 +9,8 @@ use std::time::UNIX_EPOCH;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use kafka_protocol::messages::SaslAuthenticateRequest;
-use oncelog_auth::tls::Acceptor;
-use oncelog_config::Tls;
+use oncelog_auth::tls::TlsServer;
+use oncelog_config::TlsConfig;
 use oncelog_test_support::error_codes::SASL_AUTHENTICATION_FAILED;
 use parking_lot::Mutex;
 use ring::signature::{Ed25519KeyPair, KeyPair};
@@ -118,7 +118,7 @@ fn only_a_valid_token_is_accepted_and_only_for_its_lifetime() {
     assert!(accepts(&server, 2) && !server.log().contains("eyJ"));
 }
 
-async fn provide(listener: TcpListener, acceptor: Arc<Acceptor>, answer: Arc<Mutex<(u16, String)>>) {
+async fn provide(listener: TcpListener, acceptor: Arc<TlsServer>, answer: Arc<Mutex<(u16, String)>>) {
     while let Ok((socket, _)) = listener.accept().await {
         let Ok(mut stream) = acceptor.handshake(socket).await.map(BufReader::new) else { continue };
         while stream.read_line(&mut String::new()).await.unwrap() > 2 {}
@@ -135,7 +135,11 @@ fn keys_from_a_url_survive_outages_and_follow_rotation() {
     let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
     let url = format!("https://{}/keys", listener.local_addr().unwrap());
     let answer = Arc::new(Mutex::new((503, jwks(1))));
-    runtime.spawn(provide(listener, Acceptor::open("idp", Tls::dev(&certs.file(".."))).unwrap(), Arc::clone(&answer)));
+    runtime.spawn(provide(
+        listener,
+        TlsServer::open("idp", TlsConfig::dev(&certs.file(".."))).unwrap(),
+        Arc::clone(&answer),
+    ));
     let with = |certs: &Certs| trusting(&url, &[&format!("sasl.oauth.ca_file={}", certs.file("ca.crt").display())]);
     let server = with(&certs);
     await_log(&server, "the server responded with 503");
@@ -194,7 +198,7 @@ fn keys_come_through_the_proxy_unless_their_host_is_exempt() {
     let asked = Arc::new(Mutex::new(String::new()));
     runtime.spawn(provide(
         keys,
-        Acceptor::open("idp", Tls::dev(dir.path())).unwrap(),
+        TlsServer::open("idp", TlsConfig::dev(dir.path())).unwrap(),
         Arc::new(Mutex::new((200, jwks(1)))),
     ));
     runtime.spawn(proxy(tunnels, provider, Arc::clone(&asked)));

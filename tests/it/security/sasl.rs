@@ -234,7 +234,7 @@ fn handshake_v0_carries_messages_without_headers() {
     assert!(client.receive_frame().is_empty() && is_served(&mut client));
     assert_closed(begin("PLAIN", plain::message("bob", "guess")));
     assert_closed(begin("PLAIN", Vec::new()));
-    let mut exchange = scram::Client::new(Sha256, "bob", "builder");
+    let mut exchange = scram::ScramClient::new(Sha256, "bob", "builder");
     let mut client = begin(SCRAM, exchange.first());
     let proof = exchange.prove(&client.receive_frame()).unwrap();
     client.send_bytes(&framed(&proof));

@@ -6,7 +6,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, DiskFaults, FaultyDisk, Operation};
 use oncelog_test_support::error_codes::{CONCURRENT_TRANSACTIONS, KAFKA_STORAGE_ERROR};
 
 use crate::broker::TestBroker;
@@ -32,7 +32,7 @@ fn a_disk_that_fills_up_under_transactions_loses_nothing_c_66() {
         assert_eq!(client.add_partitions("id", producer, &[("t", 0), ("t", 1)]), [0, 0]);
         for part in 0..2_i32 {
             if full && part == 1 {
-                faults.add(Rule::always(Operation::Write, "t-1/", DiskFault::Short(20)));
+                faults.add(DiskFaultRule::always(Operation::Write, "t-1/", DiskFault::Short(20)));
             }
             let own = &mut sequences[usize::try_from(part).unwrap()];
             let batch = Batch::transactional(producer, *own, 1).values(&format!("r{round}"), 1);
@@ -53,7 +53,7 @@ fn a_disk_that_fills_up_under_transactions_loses_nothing_c_66() {
         }
         if full {
             // If the markers do not fit either, the decision remains final and is completed once there is space.
-            faults.add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
+            faults.add(DiskFaultRule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
             assert_eq!(client.end_txn("id", producer, true), CONCURRENT_TRANSACTIONS);
             faults.clear();
         }

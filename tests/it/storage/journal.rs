@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use oncelog_store::Sizes;
+use oncelog_store::StoreSizes;
 use oncelog_store::journal::{FILES, is_kept_file};
 use oncelog_test_support::error_codes::KAFKA_STORAGE_ERROR;
 
@@ -89,7 +89,7 @@ fn large_and_small_transactions_share_partitions_and_survive_a_kill() {
     let work = |mut client: Client, id: &str| {
         let producer = client.owner(id);
         for (n, bytes) in
-            (0..30).zip([1, Sizes::REAL.entry_bytes, Sizes::REAL.entry_bytes / 2, 1, 100].into_iter().cycle())
+            (0..30).zip([1, StoreSizes::REAL.entry_bytes, StoreSizes::REAL.entry_bytes / 2, 1, 100].into_iter().cycle())
         {
             let batch = Batch::transactional(producer, n, 1).values(&format!("{id}{n}"), 1);
             open(&mut client, id, producer, &batch.headed("padding", &"x".repeat(bytes)));

@@ -229,7 +229,7 @@ fn a_damaged_source_fails_the_backup_and_a_damaged_backup_replaces_nothing() {
 fn every_file_that_a_broker_writes_is_listed_and_can_be_replaced() {
     let faults = DiskFaults::default();
     faults.start_recording();
-    let watch = |parts: &mut oncelog_server::Dependencies| {
+    let watch = |parts: &mut oncelog_server::BrokerDependencies| {
         let faults = faults.clone();
         parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, faults)));
     };

@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
 };
 
 use oncelog_clock::Clock;
-use oncelog_config::{Config, Environment, Flags};
+use oncelog_config::{Config, ConfigFlags, Environment};
 use oncelog_test_support::error_codes::{
     INVALID_CONFIG, INVALID_PARTITIONS, INVALID_RECORD, INVALID_REPLICA_ASSIGNMENT, INVALID_REQUEST, INVALID_TIMESTAMP,
     INVALID_TOPIC_EXCEPTION, INVALID_TXN_STATE, MESSAGE_TOO_LARGE, OPERATION_NOT_ATTEMPTED, POLICY_VIOLATION,
@@ -239,7 +239,7 @@ fn only_what_the_configuration_changes_counts_as_stated() {
 fn configured(own: &Config, vars: &[(&str, &str)]) -> Config {
     let vars = vars.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     let around = Environment { vars, dir: own.data_dir.clone(), ..Environment::default() };
-    let loaded = Config::load(&Flags::default(), &around).unwrap_or_else(|error| panic!("{error}"));
+    let loaded = Config::load(&ConfigFlags::default(), &around).unwrap_or_else(|error| panic!("{error}"));
     let Config { data_dir, listeners, admin, storage, .. } = own.clone();
     Config { data_dir, listeners, admin, storage, ..loaded.config }
 }

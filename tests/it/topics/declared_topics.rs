@@ -2,7 +2,7 @@
 
 use oncelog_config::DeclaredTopic;
 use oncelog_engine::SortedMap;
-use oncelog_server::{Dependencies, start};
+use oncelog_server::{BrokerDependencies, start};
 
 use crate::broker::TestBroker;
 use crate::raw::Client;
@@ -97,7 +97,8 @@ fn a_declaration_that_cannot_be_stops_the_start() {
         let mut own = broker.config().clone();
         own.create_topics = vec![declared("good", None, &[]), wrong];
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-        let parts = Dependencies { back_ends: Some(broker.back_ends.connect()), ..Dependencies::real(&own) };
+        let parts =
+            BrokerDependencies { back_ends: Some(broker.back_ends.connect()), ..BrokerDependencies::real(&own) };
         let error = runtime.block_on(start(own, parts)).map(|_| "started").unwrap_err().to_string();
         assert!(error.starts_with("create_topics ") && error.contains(said), "{error}");
     }

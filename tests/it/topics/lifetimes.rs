@@ -4,7 +4,7 @@ use std::path::Path;
 
 use oncelog_clock::Clock;
 use oncelog_config::Config;
-use oncelog_server::{Dependencies, start};
+use oncelog_server::{BrokerDependencies, start};
 use oncelog_store::log::PROGRESS_FILE;
 
 use crate::broker::TestBroker;
@@ -29,7 +29,7 @@ pub(crate) fn omit_retention(config: &mut Config) {
 fn refusal(broker: &TestBroker, clock: &Clock, change: fn(&mut Config)) -> Option<String> {
     let mut config = broker.config().clone();
     change(&mut config);
-    let dependencies = Dependencies { clock: clock.clone(), ..Dependencies::real(&config) };
+    let dependencies = BrokerDependencies { clock: clock.clone(), ..BrokerDependencies::real(&config) };
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         match start(config, dependencies).await {
             Ok(running) => running.stop().await.map(|()| None).unwrap(),

@@ -8,7 +8,7 @@ use std::fs;
 use std::sync::Arc;
 
 use oncelog_config::Durability::{Relaxed, Strict};
-use oncelog_server::Dependencies;
+use oncelog_server::BrokerDependencies;
 use oncelog_test_support::error_codes::{INVALID_TOPIC_EXCEPTION, KAFKA_STORAGE_ERROR};
 
 use crate::broker::TestBroker;
@@ -21,7 +21,7 @@ use caseless::Caseless;
 
 const ENDS: [fn(&mut TestBroker); 2] = [TestBroker::stop, TestBroker::crash];
 
-fn ignoring_case(parts: &mut Dependencies) {
+fn ignoring_case(parts: &mut BrokerDependencies) {
     parts.wrap_disk = Box::new(|disk| Arc::new(Caseless(disk)));
 }
 

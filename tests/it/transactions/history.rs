@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, DiskFaults, FaultyDisk, Operation};
 use oncelog_test_support::error_codes::{
     INVALID_REQUEST, INVALID_TOPIC_EXCEPTION, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION,
 };
@@ -306,7 +306,7 @@ fn a_reader_from_beyond_a_backup_gets_no_transaction_twice_after_the_restore() {
     assert_eq!(client.create_topic("out", 1), 0);
     commit(&mut client, "written");
     assert_eq!(story(&broker), ["written"]);
-    faults.add(Rule::always(Operation::Write, "__transactions-0/", DiskFault::NoSpace));
+    faults.add(DiskFaultRule::always(Operation::Write, "__transactions-0/", DiskFault::NoSpace));
     commit(&mut client, "waits");
     let place = tempfile::TempDir::new().unwrap();
     let [copy, data] = ["backup", "data"].map(|name| place.path().join(name));
@@ -355,7 +355,7 @@ fn entries_wait_while_the_topic_cannot_be_written_and_no_commit_notices_t_632() 
     assert_eq!(client.create_topic("out", 1), 0);
     commit(&mut client, "written");
     assert_eq!(story(&broker), ["written"]);
-    faults.add(Rule::always(Operation::Write, "__transactions-0/", DiskFault::NoSpace));
+    faults.add(DiskFaultRule::always(Operation::Write, "__transactions-0/", DiskFault::NoSpace));
     commit(&mut client, "waits");
     assert!(txn(&broker, "history").stderr.contains("the latest transactions are missing"));
     let cut_short = whole(&broker, "out");
@@ -487,7 +487,7 @@ fn a_failed_read_is_named_in_the_answer_about_a_transaction() {
     assert_eq!(story(&broker), ["one"]);
     let newest = || broker.get("topics/out")["newest_unix_ms"].clone();
     assert!(broker.get("history/0")["problems"] == json!([]) && newest().is_i64());
-    faults.add(Rule::always(Operation::Read, "out-0/", DiskFault::Io));
+    faults.add(DiskFaultRule::always(Operation::Read, "out-0/", DiskFault::Io));
     assert!(txn(&broker, "show --number 0").stdout.contains("out-0 cannot be read"));
     assert_eq!(newest(), Value::Null);
 }

@@ -7,8 +7,8 @@ use oncelog_config::{Config, PrefixTimeout};
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_runtime::broker::{self, Broker};
 use oncelog_runtime::messages::{Command, Reply};
-use oncelog_runtime::reading::log_reads::Batches;
-use oncelog_runtime::replay::{Replay, ReplayCalls, ReplayError};
+use oncelog_runtime::reading::log_reads::ReadBatches;
+use oncelog_runtime::replay::{CommitReplay, ReplayCalls, ReplayError};
 use oncelog_test_support::error_codes::{INVALID_REQUEST, INVALID_TRANSACTION_TIMEOUT, PRODUCER_FENCED};
 use serde_json::{Value, json};
 
@@ -363,14 +363,14 @@ impl ReplayCalls for SlowReads<'_> {
         ReplayCalls::request(self.broker, command).await
     }
 
-    async fn read(&self, part: PartitionId, offsets: Range<Offset>) -> Result<Batches, Refusal> {
+    async fn read(&self, part: PartitionId, offsets: Range<Offset>) -> Result<ReadBatches, Refusal> {
         self.broker.clock().advance(self.read_ms);
         // The coordinator's turn notices a timeout that is due.
         self.broker.unfinished_txns().await?;
         ReplayCalls::read(self.broker, part, offsets).await
     }
 
-    async fn append(&self, part: PartitionId, batches: Vec<broker::Batch>) -> Result<(), Refusal> {
+    async fn append(&self, part: PartitionId, batches: Vec<broker::ValidatedBatch>) -> Result<(), Refusal> {
         ReplayCalls::append(self.broker, part, batches).await
     }
 
@@ -389,7 +389,7 @@ fn a_replay_times_out_only_if_one_step_takes_a_quarter_of_an_hour() {
         lose(&mut client, &clock, "sink", "v");
         let slow = SlowReads { broker: &broker.running().broker, read_ms };
         let lost = runtime.block_on(slow.broker.unfinished_txns()).unwrap().remove(0);
-        assert_eq!(runtime.block_on(Replay::new(&slow, &lost).run(false)).map(drop), expected, "{read_ms} ms");
+        assert_eq!(runtime.block_on(CommitReplay::new(&slow, &lost).run(false)).map(drop), expected, "{read_ms} ms");
         assert_eq!(committed(&mut broker.connect(), "v"), shown, "{read_ms} ms");
     }
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use oncelog_clock::Clock;
-use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, DiskFaults, FaultyDisk, Operation};
 use oncelog_test_support::error_codes::{CONCURRENT_TRANSACTIONS, PRODUCER_FENCED};
 use serde_json::Value;
 
@@ -216,7 +216,7 @@ fn a_late_transaction_and_markers_that_fail_are_counted_until_they_are_written()
     let (code, owner) = client.init_producer(Some("id"), 1_000);
     assert_eq!((code, client.add_partitions("id", owner, &[("t", 0)])), (0, vec![0]));
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 1).values("held", 1)).code, 0);
-    faults.add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
+    faults.add(DiskFaultRule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
     clock.advance(2_000);
     eventually("a marker fails", || {
         (series(&broker, "oncelog_transaction_marker_write_retries_total{error=\"storage_full\"}") > 0.0).then_some(())
@@ -245,7 +245,7 @@ fn a_marker_pending_on_a_full_disk_is_reported_after_a_restart() {
     let (clock, faults) = (Clock::manual(STARTED_MS), DiskFaults::default());
     let on = |clock: &Clock| {
         let (hand, own) = (clock.clone(), faults.clone());
-        move |parts: &mut oncelog_server::Dependencies| {
+        move |parts: &mut oncelog_server::BrokerDependencies| {
             parts.clock = hand;
             parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own)));
         }
@@ -256,7 +256,7 @@ fn a_marker_pending_on_a_full_disk_is_reported_after_a_restart() {
     let (code, owner) = client.init_producer(Some("id"), 1_000);
     assert_eq!((code, client.add_partitions("id", owner, &[("t", 0)])), (0, vec![0]));
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 1).values("held", 1)).code, 0);
-    faults.add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
+    faults.add(DiskFaultRule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
     clock.advance(2_000);
     eventually("a marker fails", || {
         (series(&broker, "oncelog_transaction_marker_write_retries_total{error=\"storage_full\"}") > 0.0).then_some(())
@@ -295,7 +295,7 @@ fn a_fence_that_comes_after_the_producers_own_abort_fences() {
     let owner = client.owner("id");
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
-    faults.add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
+    faults.add(DiskFaultRule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
     assert_eq!(client.end_txn("id", owner, false), CONCURRENT_TRANSACTIONS, "its marker finds no room");
     let admin = broker.admin();
     let retries = || series(&broker, "oncelog_transaction_marker_write_retries_total{error=\"storage_full\"}");

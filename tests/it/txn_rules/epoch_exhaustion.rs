@@ -1,8 +1,8 @@
 //! Epoch exhaustion (T-127 to T-129, T-147).
 
 use oncelog_clock::Clock;
-use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
-use oncelog_store::meta::{CoordinatorStore, Meta};
+use oncelog_engine::coordinator::rows::{ChangedRows, RowKey, RowValue};
+use oncelog_store::meta::{CoordinatorStore, MetaDb};
 use oncelog_test_support::error_codes::{
     CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED,
 };
@@ -17,8 +17,9 @@ const LAST: i16 = 32_766;
 /// Restarts the broker with this epoch stored for every transactional id. Counting up to it would take minutes.
 fn restart_with_epoch(broker: &mut TestBroker, epoch: i16) {
     broker.stop();
-    let (mut meta, ..) = Meta::open(&broker.disk(), &broker.config().data_dir, "", Clock::system().wall_ms()).unwrap();
-    let mut rows = Rows::default();
+    let (mut meta, ..) =
+        MetaDb::open(&broker.disk(), &broker.config().data_dir, "", Clock::system().wall_ms()).unwrap();
+    let mut rows = ChangedRows::default();
     for (id, mut txn) in meta.load().unwrap().txns {
         txn.producer.epoch = epoch;
         rows.put(RowKey::Txn(id), Some(RowValue::Txn(txn)));

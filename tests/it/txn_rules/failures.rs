@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use oncelog_engine::coordinator::rows::Rows;
+use oncelog_engine::coordinator::rows::ChangedRows;
 use oncelog_store::StoreError;
 use oncelog_store::meta::CoordinatorStore;
 use oncelog_test_support::error_codes::{
@@ -26,7 +26,7 @@ struct Crowded {
 }
 
 impl CoordinatorStore for Crowded {
-    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+    fn commit(&mut self, rows: &ChangedRows) -> Result<u64, StoreError> {
         if self.full.load(Ordering::Acquire) {
             return Err(StoreError::Full("no room".to_owned()));
         }

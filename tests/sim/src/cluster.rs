@@ -37,11 +37,12 @@ use std::sync::Arc;
 
 use oncelog_cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
 use oncelog_cluster::{
-    Bucket, Checkpoint, Claimed, Collected, Collection, FORMAT, Finished, Follower, Limits, Pack, Purge, PurgeNeed,
-    RestoreRequest, Restored, Transfers, Writer, restore,
+    Bucket, BucketPurge, CheckpointRun, ClaimResult, ClusterLimits, CollectedGarbage, FORMAT, FinishedCheckpoint,
+    GarbageCollection, JournalFollower, LeaderWriter, PendingPack, PurgeNeed, RestoreRequest, RestoreResult,
+    TransferLimits, restore,
 };
 use oncelog_engine::Now;
-use oncelog_runtime::cluster::Membership;
+use oncelog_runtime::cluster::ClusterMembership;
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_store::StoreError;
 use oncelog_store::mem_disk::MemDisk;
@@ -96,16 +97,16 @@ impl Rates {
 
 /// A process that has led, with its work on checkpoints.
 pub struct Leader {
-    pub writer: Arc<Writer>,
+    pub writer: Arc<LeaderWriter>,
     pub process: Process,
-    pub checkpoint: Option<Checkpoint>,
+    pub checkpoint: Option<CheckpointRun>,
     /// The objects of appends that are being uploaded.
-    packs: Vec<Pack>,
+    packs: Vec<PendingPack>,
     /// The checkpoint after which the journal is still to be trimmed, and that whose garbage is still to be collected.
-    untrimmed: Option<Finished>,
-    uncollected: Option<Finished>,
-    collection: Option<(Collection, Finished)>,
-    purge: Option<Purge>,
+    untrimmed: Option<FinishedCheckpoint>,
+    uncollected: Option<FinishedCheckpoint>,
+    collection: Option<(GarbageCollection, FinishedCheckpoint)>,
+    purge: Option<BucketPurge>,
     cuts: u64,
     claimed_at: i64,
     has_lagged: bool,
@@ -115,7 +116,7 @@ pub struct Leader {
 #[derive(Debug)]
 pub enum Did {
     Cut,
-    Collect(Finished, Collected),
+    Collect(FinishedCheckpoint, CollectedGarbage),
     Other,
 }
 
@@ -138,8 +139,8 @@ pub struct Cluster {
     /// it is the oldest.
     has_lagged: bool,
     timing: Arc<SimTiming>,
-    limits: Limits,
-    followers: Vec<(Box<Follower>, Process)>,
+    limits: ClusterLimits,
+    followers: Vec<(Box<JournalFollower>, Process)>,
     zombies: Vec<Leader>,
     /// A leader that has claimed while the harness still runs on the one before.
     successor: Option<Leader>,
@@ -158,7 +159,7 @@ impl Leader {
         } else if let Some(finished) = self.untrimmed.take() {
             self.writer.trim(finished.at)?;
         } else if let Some(finished) = self.uncollected.take() {
-            match Collection::begin(&self.writer, &finished) {
+            match GarbageCollection::begin(&self.writer, &finished) {
                 Err(StoreError::Damaged(_)) if self.has_lagged => {}
                 begun => self.collection = Some((begun?, finished)),
             }
@@ -168,7 +169,7 @@ impl Leader {
             }
         } else if may_cut {
             self.purge()?;
-            self.checkpoint = Some(Checkpoint::begin(&self.writer)?);
+            self.checkpoint = Some(CheckpointRun::begin(&self.writer)?);
             self.cuts += 1;
             return Ok(Did::Cut);
         }
@@ -178,7 +179,7 @@ impl Leader {
     /// Takes a purge as far as it gets without a checkpoint. The checkpoints between two purges let layers pile up.
     fn purge(&mut self) -> Result<(), StoreError> {
         if self.purge.is_none() && self.cuts % 6 == 2 {
-            self.purge = Some(Purge::begin(&self.writer)?);
+            self.purge = Some(BucketPurge::begin(&self.writer)?);
         }
         while let Some(purge) = &mut self.purge {
             match purge.step(&self.writer) {
@@ -210,13 +211,13 @@ impl Cluster {
             has_sound_caches: false,
             has_lagged: false,
             timing: Arc::default(),
-            limits: Limits {
+            limits: ClusterLimits {
                 cache_bytes,
                 journal_bytes: 1 << 30,
                 copies_bytes: 100_000,
                 history_ms,
                 database_bytes_per_second: 0,
-                transfers: Transfers { page_bytes: 1_000, ..Transfers::within(0) },
+                transfers: TransferLimits { page_bytes: 1_000, ..TransferLimits::within(0) },
             },
             followers: Vec::new(),
             zombies: Vec::new(),
@@ -259,8 +260,8 @@ impl Cluster {
         self.leader.as_mut().expect("a leader")
     }
 
-    fn membership(&self) -> Arc<Membership> {
-        Arc::new(Membership::new(self.timing.clone(), Arc::default()))
+    fn membership(&self) -> Arc<ClusterMembership> {
+        Arc::new(ClusterMembership::new(self.timing.clone(), Arc::default()))
     }
 
     fn process(&mut self) -> Process {
@@ -298,8 +299,8 @@ impl Cluster {
     /// Reads unsent appends into an object, and uploads objects in any order. A flush sends what a failed upload leaves.
     fn step_upload(&mut self) {
         let Self { dice, leader: Some(Leader { writer, packs, .. }), bulk_bytes, .. } = self else { return };
-        packs.extend(Pack::of(writer, &writer.bulk_files()).into_iter().flatten());
-        *bulk_bytes += packs.extract_if(.., |_| dice.once_in(2)).flat_map(Pack::upload).sum::<usize>();
+        packs.extend(PendingPack::of(writer, &writer.bulk_files()).into_iter().flatten());
+        *bulk_bytes += packs.extract_if(.., |_| dice.once_in(2)).flat_map(PendingPack::upload).sum::<usize>();
     }
 
     /// Runs one step of any process, or injects a fault. An error ends the leader.
@@ -396,9 +397,9 @@ impl Cluster {
         }
     }
 
-    fn start_follower(&mut self) -> Option<(Box<Follower>, Process)> {
+    fn start_follower(&mut self) -> Option<(Box<JournalFollower>, Process)> {
         let process = self.process();
-        match Follower::start(&process.setup()) {
+        match JournalFollower::start(&process.setup()) {
             Ok(follower) => Some((Box::new(follower), process)),
             Err(StoreError::Busy(why)) if why.contains("does not answer") => None,
             Err(error) => panic!("a broker cannot start: {error}"),
@@ -451,7 +452,7 @@ impl Cluster {
     }
 
     /// Ends the leader, or leaves it running as deposed. Returns the next one and its cache.
-    pub fn take_over(&mut self) -> (Arc<Writer>, MemDisk) {
+    pub fn take_over(&mut self) -> (Arc<LeaderWriter>, MemDisk) {
         let old = self.leader.take().filter(|old| {
             let lives = old.writer.check().is_ok() && self.dice.once_in(self.rates.zombies);
             if !lives {
@@ -477,7 +478,7 @@ impl Cluster {
     }
 
     /// Runs the operator's command, unless there is no checkpoint to restore.
-    pub fn restore(&mut self, at_wall_ms: Option<i64>) -> Option<Restored> {
+    pub fn restore(&mut self, at_wall_ms: Option<i64>) -> Option<RestoreResult> {
         self.journal.clear_faults();
         self.objects.clear_faults();
         Bucket::new(Arc::new(self.objects.clone()), ID).manifests().unwrap().pop()?;
@@ -500,8 +501,8 @@ impl Cluster {
             let Some(polled) = polled else { continue };
             if polled.is_some_and(|polled| polled.frames == 0) {
                 follower = match unless_behind(follower.claim()).flatten() {
-                    Some(Claimed::Won(writer)) => return self.won(writer, process),
-                    Some(Claimed::NotYet(follower, _)) => follower,
+                    Some(ClaimResult::Won(writer)) => return self.won(writer, process),
+                    Some(ClaimResult::NotYet(follower, _)) => follower,
                     None => continue,
                 };
             }
@@ -510,7 +511,7 @@ impl Cluster {
         panic!("P6: nobody takes over");
     }
 
-    fn won(&mut self, writer: Arc<Writer>, process: Process) -> Leader {
+    fn won(&mut self, writer: Arc<LeaderWriter>, process: Process) -> Leader {
         process.leads_as(&writer);
         let claimed_at = writer.position();
         Leader {

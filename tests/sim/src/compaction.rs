@@ -14,13 +14,13 @@ mod writer;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::samples::assemble;
-use oncelog_engine::compaction::Compaction;
-use oncelog_engine::log::Retention;
+use oncelog_engine::compaction::CompactionConfig;
+use oncelog_engine::log::RetentionLimits;
 use oncelog_engine::log::loss::LossNote;
 use oncelog_engine::{Offset, PartitionId};
-use oncelog_runtime::background::compaction::{Job, JobStep};
+use oncelog_runtime::background::compaction::{CompactionJob, JobStep};
 use oncelog_runtime::harness::build::HarnessOptions;
 use oncelog_runtime::harness::flushes::is_journal_full;
 use oncelog_runtime::harness::requests::ReadBatch;
@@ -28,8 +28,8 @@ use oncelog_runtime::harness::{Db, Harness, invariants};
 use oncelog_runtime::messages::{Outgoing, PartitionMessage};
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_store::StoreError;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
-use oncelog_store::log::{LogReader, PassLimits, Scrub, is_swap_file};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
+use oncelog_store::log::{LogReader, PassLimits, SegmentScrub, is_swap_file};
 use oncelog_store::mem_disk::PowerCut;
 use oncelog_store::restored;
 
@@ -85,9 +85,9 @@ struct World<'a> {
     harness: Harness,
     dice: Dice,
     part: PartitionId,
-    settings: Compaction,
-    job: Option<Job>,
-    scrub: Option<(LogReader, Scrub)>,
+    settings: CompactionConfig,
+    job: Option<CompactionJob>,
+    scrub: Option<(LogReader, SegmentScrub)>,
     writers: Vec<Writer>,
     workers: Workers,
     /// In a third of the runs the share group has no dead-letter topic.
@@ -123,7 +123,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
     let mut harness = Harness::on(options, cluster.as_ref().map_or(Db::Simulated { mount, wal: None }, Cluster::db));
     harness.tracing = false;
     let part = harness.topic("table", 1)[0];
-    let settings = Compaction {
+    let settings = CompactionConfig {
         min_dirty_ratio: dice.pick(&[0.0, 0.4]),
         min_lag_ms: 0,
         max_lag_ms: None,
@@ -176,7 +176,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
 
 fn check_not_aborted(batch: &ReadBatch) {
     let bytes = assemble(&batch.header, &batch.payload);
-    for record in Contents::of(&bytes, usize::MAX).unwrap().records().map(Result::unwrap) {
+    for record in BatchContents::of(&bytes, usize::MAX).unwrap().records().map(Result::unwrap) {
         assert_ne!(record.value, Some(ABORTED), "P3: an aborted record at {} is shown", record.offset);
     }
 }
@@ -272,7 +272,7 @@ impl World<'_> {
 
     fn trim(&mut self) {
         if self.dice.once_in(2) {
-            return self.harness.retain(self.part, Retention { bytes: Some(1_500), age_ms: None });
+            return self.harness.retain(self.part, RetentionLimits { bytes: Some(1_500), age_ms: None });
         }
         let offset = self.dice.ms(self.followed + 1);
         let message = PartitionMessage::DeleteRecords { offset, to: self.harness.next_reply_to() };
@@ -285,7 +285,7 @@ impl World<'_> {
         let Some(job) = &mut self.job else {
             let map_bytes = self.dice.pick(&[64, 512, 4_096]);
             let limits = PassLimits { map_bytes, seed: self.dice.draw(), step_bytes: 600, low_free_bytes: 0 };
-            self.job = self.dice.once_in(15).then(|| Job::new(self.settings, limits, self.dice.once_in(3)));
+            self.job = self.dice.once_in(15).then(|| CompactionJob::new(self.settings, limits, self.dice.once_in(3)));
             return;
         };
         let step = job.step(self.harness.now, Duration::ZERO);
@@ -319,7 +319,8 @@ impl World<'_> {
         let reader = self.harness.parts[&self.part].shared.reader();
         let Some(reader) = reader.filter(|_| view.availability == Availability::Open) else { return };
         let current = self.scrub.take().filter(|(began_with, _)| began_with.is_same(&reader));
-        let mut scrub = current.map_or_else(|| Scrub::new(reader.clone(), 0, view.high_watermark), |(_, scrub)| scrub);
+        let mut scrub =
+            current.map_or_else(|| SegmentScrub::new(reader.clone(), 0, view.high_watermark), |(_, scrub)| scrub);
         match scrub.step(200) {
             Ok(Some(_)) => self.scrub = Some((reader, scrub)),
             Ok(None) => self.totals.scrubs += 1,
@@ -356,7 +357,7 @@ impl World<'_> {
         for batch in self.harness.committed_span(self.part, from, view.last_stable) {
             check_not_aborted(&batch);
             let bytes = assemble(&batch.header, &batch.payload);
-            let contents = Contents::of(&bytes, usize::MAX).unwrap();
+            let contents = BatchContents::of(&bytes, usize::MAX).unwrap();
             for record in contents.records().map(Result::unwrap).filter(|record| record.offset >= from) {
                 records.insert(record.offset, (record.key.unwrap().to_vec(), record.value.map(<[u8]>::to_vec)));
             }
@@ -398,21 +399,27 @@ impl World<'_> {
         if self.cluster.is_some() {
             if self.dice.once_in(300) {
                 let times = Some(self.dice.pick(&[1, 4]));
-                self.harness.disk.faults().add(Rule { times, ..Rule::once(Operation::Read, "bucket", DiskFault::Io) });
+                self.harness
+                    .disk
+                    .faults()
+                    .add(DiskFaultRule { times, ..DiskFaultRule::once(Operation::Read, "bucket", DiskFault::Io) });
             }
         } else if self.dice.once_in(500) {
             let operation = self.dice.pick(&[Operation::Write, Operation::Create]);
-            self.harness.disk.faults().add(Rule::once(operation, &path, DiskFault::NoSpace));
+            self.harness.disk.faults().add(DiskFaultRule::once(operation, &path, DiskFault::NoSpace));
         } else if self.dice.once_in(700) {
             let operation = self.dice.pick(&[Operation::Open, Operation::Create, Operation::List]);
             let times = Some(self.dice.pick(&[1, 4]));
-            self.harness.disk.faults().add(Rule { times, ..Rule::once(operation, "table-0", DiskFault::TooManyFiles) });
+            self.harness
+                .disk
+                .faults()
+                .add(DiskFaultRule { times, ..DiskFaultRule::once(operation, "table-0", DiskFault::TooManyFiles) });
         } else if self.dice.once_in(1_500) {
             let operation = self.dice.pick(&[Operation::Read, Operation::Stat, Operation::Rename]);
-            self.harness.disk.faults().add(Rule::once(operation, "table-0", DiskFault::NoMemory));
+            self.harness.disk.faults().add(DiskFaultRule::once(operation, "table-0", DiskFault::NoMemory));
         } else if self.dice.once_in(4_000) {
             self.fatal = true;
-            self.harness.disk.faults().add(Rule::once(Operation::Sync, &path, DiskFault::Io));
+            self.harness.disk.faults().add(DiskFaultRule::once(Operation::Sync, &path, DiskFault::Io));
         }
         if let Some(why) = &self.harness.broken {
             assert!(
@@ -502,7 +509,7 @@ impl World<'_> {
         for rolls in (0..500).map(|round| round == 0) {
             self.harness.advance(self.settings.delete_retention_ms + self.settings.follow_up_ms);
             let limits = PassLimits { map_bytes: 4_096, seed: 0, step_bytes: u64::MAX, low_free_bytes: 0 };
-            let mut job = Job::new(Compaction { min_dirty_ratio: 0.0, ..self.settings }, limits, rolls);
+            let mut job = CompactionJob::new(CompactionConfig { min_dirty_ratio: 0.0, ..self.settings }, limits, rolls);
             let last = loop {
                 match job.step(self.harness.now, Duration::ZERO).unwrap() {
                     JobStep::Send(message) => self.harness.deliver(Outgoing::Partition(self.part, message)),

@@ -5,7 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use oncelog_engine::txn::late::{Arrival, ClientStyle, FIRST_TICK, Fingerprint, Liveness, Opening, Origin, Tick};
+use oncelog_engine::txn::late::{
+    ClientStyle, ConnectionLiveness, ConnectionOpening, EventTick, FIRST_TICK, RequestArrival, RequestFingerprint,
+    RequestOrigin,
+};
 
 use crate::edge::{ClientId, Exchange, Request};
 
@@ -37,7 +40,7 @@ fn library(who: ClientId) -> Library {
 struct Connection {
     who: ClientId,
     /// Its number and its liveness, once the broker has accepted it.
-    accepted: Option<(u64, Liveness)>,
+    accepted: Option<(u64, ConnectionLiveness)>,
     /// When its last request arrives. No later one arrives earlier.
     last_ms: i64,
 }
@@ -47,7 +50,7 @@ pub struct Connections {
     all: Vec<Connection>,
     in_use: BTreeMap<(ClientId, Purpose), ConnectionId>,
     accepted: u64,
-    ticks_taken: Tick,
+    ticks_taken: EventTick,
 }
 
 /// Returns `None` outside transactions.
@@ -63,26 +66,26 @@ fn purpose(who: ClientId, request: &Request) -> Option<(ClientId, Purpose)> {
     Some((who, if library(who) == Library::Separate { purpose } else { Purpose::Control }))
 }
 
-fn prints(request: &Request) -> Vec<Fingerprint> {
+fn prints(request: &Request) -> Vec<RequestFingerprint> {
     vec![match request {
         Request::Produce { producer, sequence, part, .. } => {
-            Fingerprint::of(format!("{producer:?}{part:?}"), [sequence])
+            RequestFingerprint::of(format!("{producer:?}{part:?}"), [sequence])
         }
-        other => Fingerprint::of(format!("{other:?}"), [(); 0]),
+        other => RequestFingerprint::of(format!("{other:?}"), [(); 0]),
     }]
 }
 
 impl Connections {
-    fn take_tick(&mut self) -> Tick {
+    fn take_tick(&mut self) -> EventTick {
         self.ticks_taken += 1;
         FIRST_TICK + self.ticks_taken - 1
     }
 
     /// Returns the broker's side of a connection, which it accepts if it has not yet.
-    fn accept(&mut self, connection: ConnectionId) -> &mut (u64, Liveness) {
+    fn accept(&mut self, connection: ConnectionId) -> &mut (u64, ConnectionLiveness) {
         if self.all[connection].accepted.is_none() {
             self.accepted += 1;
-            self.all[connection].accepted = Some((self.accepted, Liveness::opened(self.take_tick())));
+            self.all[connection].accepted = Some((self.accepted, ConnectionLiveness::opened(self.take_tick())));
         }
         self.all[connection].accepted.as_mut().unwrap()
     }
@@ -94,7 +97,7 @@ impl Connections {
             self.in_use.insert(key, self.all.len());
             self.all.push(Connection { who, accepted: None, last_ms: 0 });
             if library(who) != Library::WithoutApiVersions {
-                self.accept(self.in_use[&key]).1.opening = Opening::Confirmed;
+                self.accept(self.in_use[&key]).1.opening = ConnectionOpening::Confirmed;
             }
         }
         Some(self.in_use[&key])
@@ -117,12 +120,12 @@ impl Connections {
         }
     }
 
-    pub fn arrive(&mut self, connection: ConnectionId, request: &Request) -> Origin {
+    pub fn arrive(&mut self, connection: ConnectionId, request: &Request) -> RequestOrigin {
         let is_produce = matches!(request, Request::Produce { .. });
         let reuses = is_produce && library(self.all[connection].who) == Library::Separate;
         let style = if reuses { ClientStyle::ReusesSequences } else { ClientStyle::Pipelined };
         let number = self.accept(connection).0;
-        let arrival = Arrival { connection: number, tick: FIRST_TICK + self.ticks_taken, style, is_produce };
+        let arrival = RequestArrival { connection: number, tick: FIRST_TICK + self.ticks_taken, style, is_produce };
         self.accept(connection).1.arrive(arrival, &|| prints(request))
     }
 
@@ -133,7 +136,7 @@ impl Connections {
 
     pub fn broker_gone(&mut self) {
         for (_, liveness) in self.all.iter_mut().filter_map(|connection| connection.accepted.as_mut()) {
-            *liveness = Liveness::default();
+            *liveness = ConnectionLiveness::default();
         }
         self.ticks_taken = 0;
     }

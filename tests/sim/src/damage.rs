@@ -1,23 +1,23 @@
 //! Damage that a read has found is reported until it is gone, through crashes, take-overs and errors of the disk.
 //!
 //! Bits flip in old batches and flip back, consumers read at random offsets, and records are deleted. The findings are
-//! stored, recalled and checked again by the broker's own [`Damages`].
+//! stored, recalled and checked again by the broker's own [`DamageRegistry`].
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::log::segments::{FileKind, parse_file_name};
 use oncelog_engine::{Offset, PartitionId, SortedMap, SortedSet};
 use oncelog_runtime::harness::build::HarnessOptions;
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_runtime::messages::{Outgoing, PartitionMessage, Reply};
-use oncelog_runtime::owners::damage::Damages;
+use oncelog_runtime::owners::damage::DamageRegistry;
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::ReadAt;
 use oncelog_store::disk::{read_file, replace_file};
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::log::{LogRead, ReadMode};
 use oncelog_store::mem_disk::PowerCut;
 use oncelog_store::names::DAMAGE_DIR;
@@ -45,7 +45,7 @@ struct Run<'a> {
     harness: Harness,
     cluster: Option<Shared>,
     part: PartitionId,
-    damages: Damages,
+    damages: DamageRegistry,
     /// The batches with a flipped bit.
     harmed: SortedSet<Offset>,
     /// Those of them that this process must report, and those that every later one must.
@@ -75,7 +75,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         harness,
         cluster,
         part,
-        damages: Damages::default(),
+        damages: DamageRegistry::default(),
         harmed: SortedSet::new(),
         found: SortedSet::new(),
         stored: SortedSet::new(),
@@ -125,7 +125,7 @@ impl Run<'_> {
             }
             let bytes = read_file(&*disk, &dir.join(&name), u64::MAX).unwrap();
             let mut end = 0;
-            while let Some(header) = Header::read(&bytes[end..]) {
+            while let Some(header) = BatchHeader::read(&bytes[end..]) {
                 end += header.size().unwrap();
                 if end < bytes.len() && header.next_offset() < point.snapshot_at {
                     batches.insert(header.base_offset, (dir.join(&name), end - 1));
@@ -210,10 +210,10 @@ impl Run<'_> {
                 let operations =
                     [Operation::Stat, Operation::Create, Operation::Write, Operation::Rename, Operation::Remove];
                 let fault = self.dice.pick(&[DiskFault::NoSpace, DiskFault::Io, DiskFault::TooManyFiles]);
-                faults.add(Rule::once(self.dice.pick(&operations), DAMAGE_DIR, fault));
+                faults.add(DiskFaultRule::once(self.dice.pick(&operations), DAMAGE_DIR, fault));
                 may_fail = true;
             }
-            2 => faults.add(Rule::once(Operation::Sync, DAMAGE_DIR, DiskFault::Io)),
+            2 => faults.add(DiskFaultRule::once(Operation::Sync, DAMAGE_DIR, DiskFault::Io)),
             _ => {}
         }
         let stored = self.damages.store();
@@ -233,7 +233,7 @@ impl Run<'_> {
     }
 
     fn crash(&mut self) {
-        self.damages = Damages::default();
+        self.damages = DamageRegistry::default();
         if self.dice.once_in(2) {
             self.harness.kill_and_restart();
         } else {
@@ -246,7 +246,7 @@ impl Run<'_> {
         self.totals.recalls += u64::from(!self.found.is_empty());
         if self.dice.once_in(4) {
             let fault = self.dice.pick(&[DiskFault::Io, DiskFault::NoMemory]);
-            self.harness.disk.faults().add(Rule::once(Operation::Read, DAMAGE_DIR, fault));
+            self.harness.disk.faults().add(DiskFaultRule::once(Operation::Read, DAMAGE_DIR, fault));
         }
         self.damages.recall(&self.harness.log_disk(), &|_| true);
         self.harness.disk.faults().clear();
@@ -260,8 +260,8 @@ impl Run<'_> {
     fn recheck(&mut self) {
         if self.dice.once_in(3) {
             let fault = self.dice.pick(&[DiskFault::Io, DiskFault::NoMemory]);
-            let rule = Rule::once(Operation::Read, ".log", fault);
-            self.harness.disk.faults().add(Rule { after: self.dice.pick(&[0, 1, 3]), ..rule });
+            let rule = DiskFaultRule::once(Operation::Read, ".log", fault);
+            self.harness.disk.faults().add(DiskFaultRule { after: self.dice.pick(&[0, 1, 3]), ..rule });
         }
         self.recheck_now();
         self.harness.disk.faults().clear();

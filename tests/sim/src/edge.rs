@@ -7,17 +7,17 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::repeat::Repeat;
-use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
-use oncelog_engine::batch::{CodecBudget, Header};
+use oncelog_engine::batch::repeat::RepeatedBatch;
+use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::{BatchHeader, CodecBudget};
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::group::{GroupReply, JoinRequest, JoinVersion, SyncRequest};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
-use oncelog_engine::txn::late::Origin;
-use oncelog_engine::txn::{Addition, ConsumerOffset};
+use oncelog_engine::txn::late::RequestOrigin;
+use oncelog_engine::txn::{ConsumerOffset, TxnAddition};
 use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
     TransactionalId,
@@ -25,8 +25,8 @@ use oncelog_engine::{
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::try_read_span;
 use oncelog_runtime::messages::{
-    Append, Command, CommitOffsets, CoordinatorMessage, Duplicate, Outgoing, PartitionMessage, Reply, StageOffsets,
-    TopicKey, TxnSender,
+    AppendRequest, Command, CommitOffsets, CoordinatorMessage, DuplicateBatch, Outgoing, PartitionMessage, Reply,
+    StageOffsets, TopicKey, TxnSender,
 };
 
 use crate::connections::{ConnectionId, Connections};
@@ -151,7 +151,7 @@ pub struct Exchange {
     pub protocol: TxnProtocol,
     /// Only transactional requests have one.
     pub connection: Option<ConnectionId>,
-    origin: Option<Origin>,
+    origin: Option<RequestOrigin>,
     /// The transaction attempt that the request belongs to.
     pub attempt: Option<usize>,
     /// For a Produce, the log end offset when the request arrived.
@@ -305,7 +305,7 @@ impl Edge {
                 let append = append(to, id.as_deref(), *producer, *sequence, *records, *batch, exchange.protocol);
                 Outgoing::Partition(
                     *part,
-                    PartitionMessage::Append(Box::new(Append { origin: exchange.origin, ..append })),
+                    PartitionMessage::Append(Box::new(AppendRequest { origin: exchange.origin, ..append })),
                 )
             }
             Request::Mark { producer, part, coordinator_epoch } => {
@@ -432,7 +432,12 @@ impl Edge {
 
 impl Edge {
     /// Like the real API layer, acknowledges a duplicate only if it has the stored records.
-    fn compare(&mut self, harness: &mut Harness, exchange: &Exchange, duplicate: Duplicate) -> Option<ClientReply> {
+    fn compare(
+        &mut self,
+        harness: &mut Harness,
+        exchange: &Exchange,
+        duplicate: DuplicateBatch,
+    ) -> Option<ClientReply> {
         let Request::Produce { id, producer, sequence, records, part, batch } = &exchange.request else {
             panic!("{exchange:?} is a duplicate")
         };
@@ -441,7 +446,7 @@ impl Edge {
             return Some(ClientReply::Refused(Refusal::KafkaStorageError));
         };
         let sent = append(ReplyTo(0), id.as_deref(), *producer, *sequence, *records, *batch, exchange.protocol).batch;
-        if (Repeat { stored: &stored, sent: &sent }).has_same_records(CodecBudget::MAX).unwrap() {
+        if (RepeatedBatch { stored: &stored, sent: &sent }).has_same_records(CodecBudget::MAX).unwrap() {
             return Some(ClientReply::Produced(from));
         }
         self.forbid_commit(harness, exchange, duplicate.txn_no)
@@ -529,12 +534,15 @@ fn append(
     records: i32,
     number: u64,
     protocol: TxnProtocol,
-) -> Append {
+) -> AppendRequest {
     let filler = |n: i32| "x".repeat(if n == 0 && is_large(number) { STORE.entry_bytes } else { 0 });
-    let entry = |n: i32| Entry { value: Some(format!("#{number}#{n}#{}", filler(n)).into_bytes()), ..Entry::default() };
-    let entries: Vec<Entry> = (0..records).map(entry).collect();
+    let entry = |n: i32| SampleRecord {
+        value: Some(format!("#{number}#{n}#{}", filler(n)).into_bytes()),
+        ..SampleRecord::default()
+    };
+    let entries: Vec<SampleRecord> = (0..records).map(entry).collect();
     let plain = header(records);
-    let header = Header {
+    let header = BatchHeader {
         attributes: if id.is_some() { 0x10 } else { 0 },
         producer_id: producer.map_or(-1, |producer| producer.id),
         producer_epoch: producer.map_or(-1, |producer| producer.epoch),
@@ -542,9 +550,9 @@ fn append(
         ..plain
     };
     let batch = assemble(&header, &encode(&entries));
-    Append {
+    AppendRequest {
         to: Some(to),
-        header: Header::read(&batch).expect("a batch"),
+        header: BatchHeader::read(&batch).expect("a batch"),
         batch: Bytes::from(batch),
         id: id.map(TransactionalId::from),
         durable: !is_acks_one(number, producer),
@@ -592,13 +600,13 @@ fn command(request: &Request, protocol: TxnProtocol, client: Option<TxnSender>) 
             Command::InitProducer { id: id.as_ref().map(txn), timeout_ms: *timeout_ms, expected: None, client }
         }
         Request::Add { id, producer, parts } => {
-            let addition = Addition::of_parts(parts.iter().copied());
+            let addition = TxnAddition::of_parts(parts.iter().copied());
             Command::Add { id: txn(id), producer: *producer, addition, client, is_implicit: false }
         }
         Request::AddGroup { id, producer, group: of } => Command::Add {
             id: txn(id),
             producer: *producer,
-            addition: Addition::Group(group(of)),
+            addition: TxnAddition::Group(group(of)),
             client,
             is_implicit: false,
         },

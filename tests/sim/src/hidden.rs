@@ -2,11 +2,11 @@
 //! filters would deliver, and the markers.
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::marker::is_placeholder;
 use oncelog_runtime::harness::requests::{ReadBatch, committed_of, split, try_read_span};
 use oncelog_store::StoreError;
-use oncelog_store::log::{Delivery, LogRead, LogReader, ReadMode, ReadOutcome, Selection, SkippedBytes};
+use oncelog_store::log::{BatchDelivery, BatchSelection, LogRead, LogReader, ReadMode, ReadOutcome, SkippedBytes};
 
 use crate::dice::Dice;
 
@@ -26,14 +26,16 @@ impl HiddenFetch {
         let mut request =
             LogRead { from, limit, max_bytes, at_least_one: true, memory_bytes: usize::MAX, mode: ReadMode::NoWait };
         let skipped = SkippedBytes::default();
-        let mut selection = reader.select_committed(Delivery::InMemory, &request, &skipped)?;
-        if matches!(selection, Selection::Read(ReadOutcome::WouldBlock)) {
+        let mut selection = reader.select_committed(BatchDelivery::InMemory, &request, &skipped)?;
+        if matches!(selection, BatchSelection::Read(ReadOutcome::WouldBlock)) {
             request.mode = ReadMode::Block;
-            selection = reader.select_committed(Delivery::InMemory, &request, &skipped)?;
+            selection = reader.select_committed(BatchDelivery::InMemory, &request, &skipped)?;
         }
-        let Selection::Read(ReadOutcome::Bytes { bytes, next_offset }) = selection else { panic!("nothing at {from}") };
+        let BatchSelection::Read(ReadOutcome::Bytes { bytes, next_offset }) = selection else {
+            panic!("nothing at {from}")
+        };
         let mut batches = Vec::new();
-        if !Header::read(&bytes).is_some_and(|header| is_placeholder(&header, &bytes)) {
+        if !BatchHeader::read(&bytes).is_some_and(|header| is_placeholder(&header, &bytes)) {
             split(&bytes, &mut batches);
         }
         assert!(next_offset > from, "T-519: a consumer does not get beyond offset {from}");

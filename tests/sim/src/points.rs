@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 
 use oncelog_engine::Outcome;
 use oncelog_runtime::harness::build::HarnessOptions;
-use oncelog_store::faults::{Change, Operation};
+use oncelog_store::faults::{DiskCall, Operation};
 use oncelog_store::journal::FILES;
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 
@@ -64,8 +64,8 @@ struct Point {
 
 /// A history that was played to its end.
 struct Played {
-    changes: Vec<Change>,
-    recovery: Vec<Change>,
+    changes: Vec<DiskCall>,
+    recovery: Vec<DiskCall>,
     known: Vec<&'static str>,
 }
 
@@ -182,7 +182,7 @@ fn used_disk() -> MemDisk {
 }
 
 /// Lists every fault at every change, including the changes of sampled startups.
-fn points_of(stage: &Arc<Stage>, apart: Option<usize>, changes: &[Change]) -> Vec<Point> {
+fn points_of(stage: &Arc<Stage>, apart: Option<usize>, changes: &[DiskCall]) -> Vec<Point> {
     let mut points = Vec::new();
     for at in 1..=changes.len() {
         for first in Strike::all_at(at, changes) {
@@ -204,7 +204,7 @@ fn points_of(stage: &Arc<Stage>, apart: Option<usize>, changes: &[Change]) -> Ve
 }
 
 /// Whether there are three runs of groups in alternating halves. A single write may be one that grows a file.
-fn reuses_a_half(changes: &[Change]) -> bool {
+fn reuses_a_half(changes: &[DiskCall]) -> bool {
     let writes = changes.iter().filter(|(operation, _)| *operation == Operation::Write);
     let halves: Vec<usize> =
         writes.filter_map(|(_, path)| FILES.iter().position(|name| path.ends_with(name))).collect();
@@ -214,9 +214,9 @@ fn reuses_a_half(changes: &[Change]) -> bool {
 }
 
 /// The points of the start that does most of `operation` to segments: writes put batches back, truncations remove markers.
-fn replay_points(stage: &Arc<Stage>, after: CrashKind, operation: Operation, changes: &[Change]) -> Vec<Point> {
+fn replay_points(stage: &Arc<Stage>, after: CrashKind, operation: Operation, changes: &[DiskCall]) -> Vec<Point> {
     let is_of_log =
-        |change: &Change, wanted| change.0 == wanted && change.1.extension().is_some_and(|end| end == "log");
+        |change: &DiskCall, wanted| change.0 == wanted && change.1.extension().is_some_and(|end| end == "log");
     let count = |at: usize| {
         let played = stage.play((Some(Strike::new(at, FaultKind::Gone(after), changes)), None), false);
         played.map_or(0, |played| played.recovery.iter().filter(|change| is_of_log(change, operation)).count())
@@ -227,7 +227,7 @@ fn replay_points(stage: &Arc<Stage>, after: CrashKind, operation: Operation, cha
     recovery_points(stage, at, after, changes)
 }
 
-fn recovery_points(stage: &Arc<Stage>, at: usize, after: CrashKind, changes: &[Change]) -> Vec<Point> {
+fn recovery_points(stage: &Arc<Stage>, at: usize, after: CrashKind, changes: &[DiskCall]) -> Vec<Point> {
     let first = Strike::new(at, FaultKind::Gone(after), changes);
     // If that fails it is found as a point of its own.
     let Ok(played) = stage.play((Some(first.clone()), None), false) else { return Vec::new() };

@@ -10,13 +10,13 @@ mod operator;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::samples::assemble;
-use oncelog_engine::compaction::Compaction;
-use oncelog_engine::coordinator::unfinished::Numbered;
-use oncelog_engine::txn::lost::{NoReplay, Stage};
+use oncelog_engine::compaction::CompactionConfig;
+use oncelog_engine::coordinator::unfinished::NumberedTxn;
+use oncelog_engine::txn::lost::{LostStage, NoReplay};
 use oncelog_engine::{Offset, PartitionId, Producer, ReplyTo};
-use oncelog_runtime::background::compaction::{Job, JobStep};
+use oncelog_runtime::background::compaction::{CompactionJob, JobStep};
 use oncelog_runtime::harness::build::HarnessOptions;
 use oncelog_runtime::harness::flushes::is_journal_full;
 use oncelog_runtime::harness::requests::ReadBatch;
@@ -24,7 +24,7 @@ use oncelog_runtime::harness::{Db, Harness, invariants};
 use oncelog_runtime::messages::{Command, CoordinatorMessage, Outgoing, PartitionMessage, Reply};
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_runtime::replay::ReplayError;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::log::PassLimits;
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 use oncelog_store::restored;
@@ -43,7 +43,7 @@ const STEPS: usize = 15_000;
 /// In some runs, ids and the transactions whose records are gone expire after this time.
 const SHORT_EXPIRATION_MS: i64 = 2_000;
 
-const COMPACTION: Compaction = Compaction {
+const COMPACTION: CompactionConfig = CompactionConfig {
     min_dirty_ratio: 0.0,
     min_lag_ms: 0,
     max_lag_ms: None,
@@ -115,8 +115,8 @@ struct World<'a> {
     /// The dismissal that waits for its reply.
     dismissal: Option<(Producer, ReplyTo)>,
     /// The lost commits as operators have once seen them.
-    listed: Vec<Numbered>,
-    job: Option<Job>,
+    listed: Vec<NumberedTxn>,
+    job: Option<CompactionJob>,
     model: Model,
     backup: Option<(Backup, Model)>,
     /// Whether a fault that ends the process may have struck since the start.
@@ -186,7 +186,7 @@ impl Record {
         let mut records = Vec::new();
         for batch in batches.iter().filter(|batch| !batch.header.is_control()) {
             let bytes = assemble(&batch.header, &batch.payload);
-            for record in Contents::of(&bytes, usize::MAX).unwrap().records().map(Result::unwrap) {
+            for record in BatchContents::of(&bytes, usize::MAX).unwrap().records().map(Result::unwrap) {
                 let (serial, index) = str::from_utf8(record.key.unwrap()).unwrap().split_once(' ').unwrap();
                 records.push(Self { serial: serial.parse().unwrap(), index: index.parse().unwrap() });
             }
@@ -259,7 +259,7 @@ impl World<'_> {
                 self.totals.dismissed += 1;
             }
         } else if self.dismissal.is_none() && !self.listed.is_empty() {
-            let Numbered { number, txn } = &self.listed[self.dice.index(self.listed.len())];
+            let NumberedTxn { number, txn } = &self.listed[self.dice.index(self.listed.len())];
             self.model.unwanted.insert(txn.producer);
             self.dismissal = Some((txn.producer, self.harness.send(Command::DismissLostCommit(*number))));
         }
@@ -269,7 +269,7 @@ impl World<'_> {
         self.works.iter().rposition(|work| work.producer == producer).unwrap() as u64
     }
 
-    fn lost_commits(&self) -> Vec<Numbered> {
+    fn lost_commits(&self) -> Vec<NumberedTxn> {
         self.harness.coordinator().all_unfinished().filter(|kept| kept.txn.is_lost() && !kept.txn.has_offsets).collect()
     }
 
@@ -298,7 +298,7 @@ impl World<'_> {
     fn compact(&mut self, rate: u64) {
         let Some(job) = &mut self.job else {
             let limits = PassLimits { map_bytes: 4_096, seed: 0, step_bytes: 600, low_free_bytes: 0 };
-            self.job = self.dice.once_in(rate).then(|| Job::new(COMPACTION, limits, self.dice.once_in(2)));
+            self.job = self.dice.once_in(rate).then(|| CompactionJob::new(COMPACTION, limits, self.dice.once_in(2)));
             return;
         };
         match job.step(self.harness.now, Duration::ZERO) {
@@ -370,11 +370,11 @@ impl World<'_> {
                 assert!(!kept.contains_key(producer), "T-624: transaction {serial} is repeated, and still listed");
             }
             let is_right = match kept.get(producer) {
-                Some(Stage::Replayed { .. }) => true,
-                Some(Stage::Lost { .. }) => {
+                Some(LostStage::Replayed { .. }) => true,
+                Some(LostStage::Lost { .. }) => {
                     !self.model.promised.contains(serial) && !self.model.dismissed.contains(serial)
                 }
-                Some(Stage::Aborted(_) | Stage::Restored) => false,
+                Some(LostStage::Aborted(_) | LostStage::Restored) => false,
                 None => {
                     self.model.unwanted.contains(producer)
                         || self.successors(*serial).next().is_some() && !self.model.skipped.contains(serial)
@@ -420,15 +420,19 @@ impl World<'_> {
         let faults = self.harness.disk.faults().clone();
         if self.cluster.is_some() {
             if self.dice.once_in(300) {
-                faults.add(Rule::once(Operation::Read, "bucket", DiskFault::Io));
+                faults.add(DiskFaultRule::once(Operation::Read, "bucket", DiskFault::Io));
             }
         } else if self.dice.once_in(300) {
-            faults.add(Rule::once(self.dice.pick(&[Operation::Write, Operation::Create]), path, DiskFault::NoSpace));
+            faults.add(DiskFaultRule::once(
+                self.dice.pick(&[Operation::Write, Operation::Create]),
+                path,
+                DiskFault::NoSpace,
+            ));
         } else if self.dice.once_in(400) {
-            faults.add(Rule::once(Operation::Read, "out-", DiskFault::NoMemory));
+            faults.add(DiskFaultRule::once(Operation::Read, "out-", DiskFault::NoMemory));
         } else if self.dice.once_in(3_000) {
             self.fatal = true;
-            faults.add(Rule::once(Operation::Sync, path, DiskFault::Io));
+            faults.add(DiskFaultRule::once(Operation::Sync, path, DiskFault::Io));
         }
         if let Some(why) = &self.harness.broken {
             let has_cause = self.harness.disk.power().is_off() || self.fatal;

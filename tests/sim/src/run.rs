@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use oncelog_engine::coordinator::offsets::OffsetLookup;
-use oncelog_engine::log::Retention;
+use oncelog_engine::log::RetentionLimits;
 use oncelog_engine::{Outcome, PartitionId, Refusal, ReplyTo};
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_runtime::messages::{Outgoing, PartitionMessage, Reply};
@@ -459,7 +459,7 @@ impl Run {
         }
         if self.dice.once_in(2) {
             let bytes = Some(200 + u64::try_from(self.dice.ms(3_000)).unwrap());
-            self.harness.retain(part, Retention { bytes, age_ms: None });
+            self.harness.retain(part, RetentionLimits { bytes, age_ms: None });
             if self.cluster.is_none() && self.dice.once_in(2) {
                 self.harness.request_erasure();
             }

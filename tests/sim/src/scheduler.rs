@@ -14,19 +14,19 @@ use tokio::sync::watch;
 
 use oncelog_clock::Clock;
 use oncelog_config::Config;
-use oncelog_runtime::broker::{Broker, Identity};
+use oncelog_runtime::broker::{Broker, BrokerIdentity};
 use oncelog_runtime::harness::build::{HarnessOptions, coordinator_settings};
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_runtime::messages::{Outgoing, PartitionMessage};
 use oncelog_runtime::owners::coordinator::Coordinator;
-use oncelog_runtime::scheduler::inbox::{Inbox, ThreadTurn};
+use oncelog_runtime::scheduler::inbox::{CoordinatorInbox, ThreadTurn};
 use oncelog_runtime::scheduler::journal_writer::JournalWriter;
-use oncelog_runtime::scheduler::partitions::Pool;
-use oncelog_runtime::scheduler::rounds::{Placement, Runner, set_offloaded};
+use oncelog_runtime::scheduler::partitions::ThreadPool;
+use oncelog_runtime::scheduler::rounds::{ConnectionPlacement, RoundRunner, set_offloaded};
 use oncelog_runtime::scheduler::router::{Router, RouterParts};
 use oncelog_runtime::scheduler::stalls::StallWatch;
 use oncelog_store::faults::{DiskFaults, Operation};
-use oncelog_store::journal::Frame;
+use oncelog_store::journal::JournalFrame;
 use oncelog_store::mem_disk::PowerCut;
 
 use crate::dice::Dice;
@@ -88,8 +88,8 @@ enum CoordinatorThread {
 enum JournalThread {
     Look,
     Sleep,
-    Write(Frame),
-    StandIn(Frame),
+    Write(JournalFrame),
+    StandIn(JournalFrame),
 }
 
 #[derive(Clone, Copy)]
@@ -98,14 +98,14 @@ enum Thread {
     Coordinator,
     Journal,
     Settler,
-    Pool(Pool),
+    Pool(ThreadPool),
     Task(usize),
 }
 
 struct Threads<'a> {
     router: &'a Router,
     faults: DiskFaults,
-    runner: Runner<'a>,
+    runner: RoundRunner<'a>,
     writer: JournalWriter<'a>,
     rounds: RoundsThread,
     rounds_alarm: Arc<Alarm>,
@@ -210,7 +210,7 @@ impl Threads<'_> {
         true
     }
 
-    fn step_pool(&mut self, pool: Pool) -> bool {
+    fn step_pool(&mut self, pool: ThreadPool) -> bool {
         self.faults.start_recording();
         let has_worked = self.router.partitions.work_once(pool, self.router).unwrap();
         // A thread that goes on flushing would never be free while its partition is busy.
@@ -235,7 +235,7 @@ fn start(harness: &mut Harness, clock: &Clock) -> (Arc<Broker>, Coordinator) {
     harness.parts.clear();
     let (partitions, coordinator) = harness.recover(false).unwrap();
     let parts = RouterParts {
-        coordinator: Inbox::new(clock.clone(), StallWatch::new(None)),
+        coordinator: CoordinatorInbox::new(clock.clone(), StallWatch::new(None)),
         catalog: watch::Sender::new(Arc::clone(&harness.catalog)),
         access: Arc::default(),
         metrics: Arc::clone(harness.part_settings.events.metrics()),
@@ -244,7 +244,7 @@ fn start(harness: &mut Harness, clock: &Clock) -> (Arc<Broker>, Coordinator) {
     };
     let router = Arc::new(Router::new(Arc::new(partitions), parts));
     router.rounds.open_without_thread();
-    let identity = Identity { cluster_id: "simulated".to_owned(), node_id: 0, incarnation: harness.incarnation };
+    let identity = BrokerIdentity { cluster_id: "simulated".to_owned(), node_id: 0, incarnation: harness.incarnation };
     let defaults = coordinator_settings(&harness.options, harness.incarnation).topics;
     (Arc::new(Broker::new(router, None, clock.clone(), identity, defaults, &Config::builtin())), coordinator)
 }
@@ -263,21 +263,21 @@ pub fn run(seed: u64) -> u64 {
     let acknowledged = Acknowledged::default();
     let mut tasks = Vec::new();
     for number in 0..=dice.roll(MAX_CLIENTS) {
-        let placement = Arc::new(Placement::default());
+        let placement = Arc::new(ConnectionPlacement::default());
         let client =
             Client::new(number, dice.draw(), Arc::clone(&broker), Arc::clone(&placement), acknowledged.clone());
         let served = Arc::clone(&router.rounds).serve(placement, Box::pin(client.run(parts.clone())));
         tasks.push(Task { alarm: Alarm::ringing(), future: Some(Box::pin(served)) });
     }
     let mut all = vec![Thread::Rounds, Thread::Coordinator, Thread::Journal, Thread::Settler];
-    all.extend([Pool::Turns, Pool::Files, Pool::Rolls].map(Thread::Pool));
+    all.extend([ThreadPool::Turns, ThreadPool::Files, ThreadPool::Rolls].map(Thread::Pool));
     all.extend((0..tasks.len()).map(Thread::Task));
     // Some threads get many more turns than others, as on a busy machine or with a slow disk.
     let lots: Vec<Thread> = all.iter().flat_map(|thread| vec![*thread; dice.pick(&[1, 3, 20])]).collect();
     let mut threads = Threads {
         router,
         faults: harness.disk.faults().clone(),
-        runner: Runner::new(router, &clock),
+        runner: RoundRunner::new(router, &clock),
         writer: JournalWriter::new(router, &clock),
         rounds: RoundsThread::Look,
         rounds_alarm: Arc::new(Alarm(AtomicBool::new(false))),

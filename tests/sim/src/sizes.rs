@@ -1,11 +1,11 @@
 //! The small sizes with which a short run crosses every limit of the broker.
 
-use oncelog_engine::coordinator::Portions;
+use oncelog_engine::coordinator::JobPortions;
 use oncelog_runtime::harness::build::HarnessOptions;
 use oncelog_store::journal::BLOCK_BYTES;
 use oncelog_store::mem_disk::MemDisk;
 
-pub const STORE: oncelog_store::Sizes = oncelog_store::Sizes {
+pub const STORE: oncelog_store::StoreSizes = oncelog_store::StoreSizes {
     new_half_bytes: 6 * BLOCK_BYTES,
     entry_bytes: 600,
     settle_bytes: 48 << 10,
@@ -20,7 +20,7 @@ pub const STORE: oncelog_store::Sizes = oncelog_store::Sizes {
     reclaim_step_bytes: 128,
 };
 
-pub const CLUSTER: oncelog_cluster::Sizes = oncelog_cluster::Sizes {
+pub const CLUSTER: oncelog_cluster::ClusterSizes = oncelog_cluster::ClusterSizes {
     frame_bytes: 2_000,
     slowest_bytes_per_ms: 16,
     part_bytes: 300,
@@ -46,8 +46,8 @@ pub const CLUSTER: oncelog_cluster::Sizes = oncelog_cluster::Sizes {
     followed_bytes: 3_000,
 };
 
-const PORTIONS: Portions =
-    Portions { visits_per_turn: 2, letters_per_batch: 3, rows_per_commit: 3, waiting_history_bytes: 8 << 20 };
+const PORTIONS: JobPortions =
+    JobPortions { visits_per_turn: 2, letters_per_batch: 3, rows_per_commit: 3, waiting_history_bytes: 8 << 20 };
 
 pub fn small_disk() -> MemDisk {
     MemDisk::with_sizes(STORE)

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 
 use oncelog_engine::known_bugs::{Bug, put_in};
-use oncelog_store::faults::Change;
+use oncelog_store::faults::DiskCall;
 
 use crate::points::said;
 use client::Client;
@@ -106,7 +106,7 @@ fn play(
     (name, prepare, steps): &Script,
     fault: Option<&Fault>,
     tracing: bool,
-) -> Result<Vec<Change>, (String, String)> {
+) -> Result<Vec<DiskCall>, (String, String)> {
     let _limit = crate::seeds::limit_time(format!("{name} with {:?}", fault.map(Fault::to_string)));
     let mut client = Client::new(tracing);
     let played = catch_unwind(AssertUnwindSafe(|| {

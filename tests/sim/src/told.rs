@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use oncelog_engine::fetch::Isolation::ReadCommitted;
 use oncelog_engine::{Offset, PartitionId};
-use oncelog_runtime::owners::partition::published::{Availability, Published};
+use oncelog_runtime::owners::partition::published::{Availability, PartitionView};
 use oncelog_runtime::owners::partition::readable::bounds;
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -19,7 +19,7 @@ pub struct Told(BTreeMap<PartitionId, Offsets>);
 
 impl Told {
     /// Checks and remembers what Fetch and ListOffsets report of this view.
-    pub fn view(&mut self, part: PartitionId, view: Published) {
+    pub fn view(&mut self, part: PartitionId, view: PartitionView) {
         if view.availability != Availability::Open {
             return;
         }

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use oncelog_engine::coordinator::recover::LoadedRows;
-use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, RowKey, RowValue};
 use oncelog_engine::group::GroupOverrides;
-use oncelog_engine::txn::{Txn, TxnState};
+use oncelog_engine::txn::{TxnMetadata, TxnState};
 use oncelog_engine::{Outcome, Producer, TransactionalId};
 use oncelog_runtime::harness::build::HistorySetting;
 use oncelog_store::StoreError;
@@ -76,7 +76,7 @@ impl Witness {
     }
 }
 
-fn open_of(id: &TransactionalId, txn: &Txn) -> Option<(u64, Decided)> {
+fn open_of(id: &TransactionalId, txn: &TxnMetadata) -> Option<(u64, Decided)> {
     let open = txn.ongoing()?;
     Some((
         open.number,
@@ -85,7 +85,7 @@ fn open_of(id: &TransactionalId, txn: &Txn) -> Option<(u64, Decided)> {
 }
 
 impl CoordinatorStore for Watched {
-    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+    fn commit(&mut self, rows: &ChangedRows) -> Result<u64, StoreError> {
         let mut open = self.open.clone();
         let mut decided = Vec::new();
         for (key, value) in rows.changes() {

@@ -9,7 +9,7 @@ use kafka_protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnTopicResult as TopicResult,
 };
 
-use oncelog_engine::txn::Addition;
+use oncelog_engine::txn::TxnAddition;
 use oncelog_engine::{PartitionId, Producer, Refusal, TransactionalId};
 
 use super::resolve_all;
@@ -32,7 +32,7 @@ pub(super) async fn respond(
             Ok(found) if transaction.verify_only => verify(ctx, &id, producer, found.into_vec()).await,
             // The sender is not the producer, so it is not recorded as the id's client.
             Ok(found) => {
-                let addition = Addition::of_parts(found.iter().copied());
+                let addition = TxnAddition::of_parts(found.iter().copied());
                 vec![ctx.broker.add_to_txn(id, producer, addition, None).await.err(); found.len()]
             }
         };

@@ -1,4 +1,4 @@
-use oncelog_engine::catalog::{Change, ChangeConfigs};
+use oncelog_engine::catalog::{ChangeConfigs, ConfigChange};
 
 use super::to_change;
 use kafka_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -16,6 +16,6 @@ fn the_request_is_converted() {
         .with_configs(vec![config("a", Some("1")), config("b", None), config("a", Some(""))]);
     let pair = |name: &str, value: Option<&str>| (name.to_owned(), value.map(str::to_owned));
     let given = vec![pair("a", Some("1")), pair("b", None), pair("a", Some(""))];
-    let expected = ChangeConfigs { kind: 2, name: "t".to_owned(), change: Change::All(given) };
+    let expected = ChangeConfigs { kind: 2, name: "t".to_owned(), change: ConfigChange::All(given) };
     assert_eq!(to_change(&resource), expected, "A-318: nothing is left out, because the engine validates it");
 }

@@ -1,4 +1,4 @@
-use oncelog_engine::catalog::{BrokerLevels, Case, CreateTopic, Creator, Defaults, Replication};
+use oncelog_engine::catalog::{BrokerLevels, CreateTopic, NameCase, ReplicationPolicy, TopicCreator, TopicDefaults};
 use oncelog_engine::{TopicId, TopicName};
 use oncelog_runtime::messages::CreatedTopic;
 use oncelog_wire::error_codes::TOPIC_ALREADY_EXISTS;
@@ -36,7 +36,7 @@ fn the_request_is_converted() {
         registered: [1, 2].into(),
         configs: vec![("a".to_owned(), None), ("b".to_owned(), Some(String::new()))],
         validate_only: true,
-        by: Creator::Client,
+        by: TopicCreator::Client,
     };
     assert_eq!(spec(&topic, &expected.registered, true), expected);
 }
@@ -44,13 +44,13 @@ fn the_request_is_converted() {
 /// M-226, C-113: the codec omits the fields that a version lacks, instead of failing.
 #[test]
 fn the_response_encodes_in_every_version() {
-    let defaults = Defaults {
+    let defaults = TopicDefaults {
         has_history: true,
         partitions: 1,
         node_id: 1,
-        replication: Replication::Refuse,
+        replication: ReplicationPolicy::Refuse,
         levels: BrokerLevels::default(),
-        case: Case::Distinguished,
+        case: NameCase::Distinguished,
     };
     let created = CreatedTopic { name: TopicName::from("orders"), id: TopicId([7; 16]), partitions: 6 };
     let given = [("cleanup.policy".to_owned(), Some("compact".to_owned()))];

@@ -1,4 +1,4 @@
-use oncelog_engine::catalog::{ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym};
+use oncelog_engine::catalog::{ConfigEntry, ConfigSource, ConfigSynonym, ConfigType, ConfigValue};
 
 use super::{config_result, distinct};
 use bytes::BytesMut;
@@ -8,7 +8,8 @@ use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 fn entry(value: ConfigValue) -> ConfigEntry {
-    let synonym = Synonym { name: "log.retention.ms".to_owned(), value: "5".to_owned(), source: ConfigSource::Default };
+    let synonym =
+        ConfigSynonym { name: "log.retention.ms".to_owned(), value: "5".to_owned(), source: ConfigSource::Default };
     ConfigEntry {
         name: "retention.ms".to_owned(),
         value,

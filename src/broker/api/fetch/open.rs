@@ -10,8 +10,8 @@ use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::fetch::session::PartitionFetch;
 use oncelog_engine::fetch::{FetchPosition, Isolation, PositionCheck, ReadBounds, check_position};
 use oncelog_engine::{Offset, PartitionId, Refusal, TopicKey};
-use oncelog_runtime::owners::partition::published::Published;
-use oncelog_runtime::owners::partition::readable::{Readable, bounds_at};
+use oncelog_runtime::owners::partition::published::PartitionView;
+use oncelog_runtime::owners::partition::readable::{ReadableLog, bounds_at};
 
 use crate::api::ctx::{Call, FetchCtx};
 use crate::api::rights::Rights;
@@ -25,7 +25,7 @@ pub(super) enum FetchTarget {
 
 /// A partition that can be read.
 pub(super) struct OpenTarget {
-    pub(super) readable: Readable,
+    pub(super) readable: ReadableLog,
     pub(super) position: FetchPosition,
     pub(super) max_bytes: usize,
     /// The topic's `isolation.level`. Aborted batches are hidden until [`configure`] has looked it up.
@@ -141,7 +141,7 @@ fn resolve<'a>(
     })
 }
 
-fn new_target(opened: Result<Readable, Refusal>, requested: &PartitionFetch) -> FetchTarget {
+fn new_target(opened: Result<ReadableLog, Refusal>, requested: &PartitionFetch) -> FetchTarget {
     let readable = match opened {
         Ok(readable) => readable,
         Err(refusal) => return FetchTarget::Refused(refusal),
@@ -196,7 +196,7 @@ pub(super) fn snapshot(ctx: &FetchCtx<'_>, targets: &[FetchTarget], isolation: I
 fn target_state(
     ctx: &FetchCtx<'_>,
     open: &OpenTarget,
-    view: &Published,
+    view: &PartitionView,
     isolation: Isolation,
 ) -> Result<TargetState, Refusal> {
     let isolation = isolation.on_topic(open.topic);

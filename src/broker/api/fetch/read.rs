@@ -7,19 +7,20 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::fetch::{FetchBudget, Isolation, ReadAllowance, ReadBounds};
 use oncelog_engine::{Offset, Refusal};
 use oncelog_runtime::reading::log_reads::{
-    Batches, ColdTurn, Delivery, Portion, ReadRange, Reserved, Selected, Selector, SkippedBytes,
+    BatchDelivery, BatchSelector, ColdTurn, ReadBatches, ReadPortion, ReadRange, ReservedMemory, SelectedBatches,
+    SkippedBytes,
 };
-use oncelog_wire::fetch_response::Payload;
+use oncelog_wire::fetch_response::FetchPayload;
 
 use super::FetchLimits;
 use super::open::{CountedBytes, FetchTarget, OpenTarget, TargetState};
 use crate::api::ctx::{Call, FetchCtx};
 use crate::api::reservation::Wait;
-use crate::api::service::Piece;
+use crate::api::service::ResponsePiece;
 
 /// The size of each read while counting towards `min_bytes`.
 const COUNT_BYTES: usize = 256 << 10;
@@ -50,7 +51,7 @@ pub(super) enum FetchData {
     Records {
         bounds: ReadBounds,
         aborted: Option<Vec<(i64, Offset)>>,
-        records: Piece,
+        records: ResponsePiece,
         sent: Range<Offset>,
     },
 }
@@ -85,8 +86,8 @@ pub(super) async fn count(
                 reserved_bytes: reserved.bytes(),
             };
             let (bytes, to) = match ctx.reader.read(&open.readable, range).await {
-                Ok(Portion::Batches(Batches { bytes, next_offset })) => (bytes.len(), next_offset),
-                Ok(Portion::Larger(header)) => (header.size().unwrap_or(0), header.next_offset()),
+                Ok(ReadPortion::Batches(ReadBatches { bytes, next_offset })) => (bytes.len(), next_offset),
+                Ok(ReadPortion::Larger(header)) => (header.size().unwrap_or(0), header.next_offset()),
                 Err(_) => return enough,
             };
             if to <= from {
@@ -120,7 +121,7 @@ pub(super) async fn read(
         0 => None,
         bytes_needed => Some(call.reserve_records(ctx.reader, bytes_needed).await),
     };
-    let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(bytes_needed));
+    let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, ReservedMemory::bytes).min(bytes_needed));
     let mut served = Vec::with_capacity(states.len());
     let mut cold_turn = None;
     let mut skipped = None;
@@ -204,7 +205,7 @@ struct TargetReader<'a> {
     ctx: &'a FetchCtx<'a>,
     call: &'a Call,
     open: &'a OpenTarget,
-    reserved: &'a mut Reserved,
+    reserved: &'a mut ReservedMemory,
     cold_turn: &'a mut Option<ColdTurn>,
     skipped: Option<Arc<SkippedBytes>>,
 }
@@ -246,7 +247,7 @@ impl TargetReader<'_> {
         let readable = &self.open.readable;
         let until = offset.saturating_add(1);
         let range = ReadRange { from: offset, limit: Offset::MAX, max_bytes: 0, at_least_one: true, reserved_bytes: 0 };
-        let Portion::Larger(header) = self.ctx.reader.read(readable, range).await? else { return Ok(Vec::new()) };
+        let ReadPortion::Larger(header) = self.ctx.reader.read(readable, range).await? else { return Ok(Vec::new()) };
         if header.base_offset >= until || !header.is_transactional() || header.is_control() {
             return Ok(Vec::new());
         }
@@ -262,7 +263,7 @@ impl TargetReader<'_> {
         from: Offset,
         limit: Offset,
         allowance: ReadAllowance,
-    ) -> Result<(Piece, Offset), Refusal> {
+    ) -> Result<(ResponsePiece, Offset), Refusal> {
         let ReadAllowance { max_bytes, at_least_one } = allowance;
         let first_range = |this: &Self| {
             let reserved_bytes = this.reserved.bytes();
@@ -270,18 +271,20 @@ impl TargetReader<'_> {
             ReadRange { from, limit, max_bytes, at_least_one, reserved_bytes }
         };
         let mut range = first_range(self);
-        let delivery = if self.call.version < ZSTD_VERSION { Delivery::InMemory } else { Delivery::FromFile };
+        let delivery = if self.call.version < ZSTD_VERSION { BatchDelivery::InMemory } else { BatchDelivery::FromFile };
         loop {
-            let selector = Selector { delivery, skipped: self.skipped.clone() };
+            let selector = BatchSelector { delivery, skipped: self.skipped.clone() };
             let turn = self.cold_turn.as_ref();
             let selected = self.ctx.reader.select(&self.open.readable, range, selector, self.reserved, turn).await?;
             let bytes = match selected {
-                Selected::File(transfer, next_offset) => return Ok((Piece::File(transfer), next_offset)),
-                Selected::Read(Portion::Batches(Batches { bytes, next_offset })) => {
+                SelectedBatches::File(transfer, next_offset) => {
+                    return Ok((ResponsePiece::File(transfer), next_offset));
+                }
+                SelectedBatches::Read(ReadPortion::Batches(ReadBatches { bytes, next_offset })) => {
                     return Ok((self.reserved.bind(bytes).into(), next_offset));
                 }
-                Selected::Read(Portion::Larger(header)) => header.size().unwrap_or(0),
-                Selected::Cold => {
+                SelectedBatches::Read(ReadPortion::Larger(header)) => header.size().unwrap_or(0),
+                SelectedBatches::Cold => {
                     self.take_cold_turn(at_least_one).await?;
                     range = first_range(self);
                     continue;
@@ -316,7 +319,7 @@ impl TargetReader<'_> {
 
 /// Whether any batch uses zstd, which clients before version 10 cannot decompress (F-737).
 fn has_zstd(mut batches: &[u8]) -> bool {
-    while let Some(header) = Header::read(batches) {
+    while let Some(header) = BatchHeader::read(batches) {
         if header.codec() == ZSTD {
             return true;
         }

@@ -6,12 +6,12 @@ use tokio::time::{Instant, timeout_at};
 
 use oncelog_config::Reads;
 use oncelog_engine::fetch::replicas::{
-    Elsewhere, MAX_LAG_MS, REPLICA_VERSION, Replica, candidates, chosen, refusal_on_follower,
+    MAX_LAG_MS, REPLICA_VERSION, ReadReplica, RedirectedFetch, candidates, chosen, refusal_on_follower,
 };
 use oncelog_engine::quirks::returns_to_leader;
 use oncelog_engine::{PartitionId, Refusal};
-use oncelog_runtime::cluster::{Description, Settings};
-use oncelog_runtime::owners::partition::published::{Availability, Published};
+use oncelog_runtime::cluster::{BrokerDescription, MemberSettings};
+use oncelog_runtime::owners::partition::published::{Availability, PartitionView};
 
 use super::open::{FetchTarget, TargetState};
 use super::read::FetchData;
@@ -35,20 +35,20 @@ pub(super) fn nodes_for(ctx: &FetchCtx<'_>, call: &Call, rack: &str) -> Vec<i32>
     let settings = membership.settings();
     let listener = call.peer.listener.as_str();
     // Any other follower would send this consumer back, could not log it in, or would show it other records.
-    let agrees = |theirs: &Settings| {
+    let agrees = |theirs: &MemberSettings| {
         theirs.authorizes_as(settings)
             && theirs.isolates_as(settings)
             && theirs.logs_in_as(settings, listener, call.peer.credential())
     };
-    let own = Replica { node: ctx.reader.node_id(), rack: ctx.config.cluster.rack.as_deref() };
-    let can_serve = |it: &Description| it.serves() && it.condition.lag_ms < MAX_LAG_MS;
+    let own = ReadReplica { node: ctx.reader.node_id(), rack: ctx.config.cluster.rack.as_deref() };
+    let can_serve = |it: &BrokerDescription| it.serves() && it.condition.lag_ms < MAX_LAG_MS;
     let followers = view.followers().filter(|(member, contact)| {
         member.node != own.node
             && can_serve(member)
             && contact.listener(listener).is_some()
             && member.settings().is_some_and(agrees)
     });
-    let followers = followers.map(|(member, contact)| Replica { node: member.node, rack: contact.rack.as_deref() });
+    let followers = followers.map(|(member, contact)| ReadReplica { node: member.node, rack: contact.rack.as_deref() });
     candidates(&std::iter::once(own).chain(followers).collect::<Vec<_>>(), rack, spreads)
 }
 
@@ -70,7 +70,7 @@ pub(super) fn redirect(
         let (part, TargetState::Valid { bounds, from, isolation }) = (target.part()?, *state) else { return None };
         let node = other_node(ctx, nodes, part)?;
         Some((
-            Elsewhere { part, offset: from, has_records: state.has_records() },
+            RedirectedFetch { part, offset: from, has_records: state.has_records() },
             TargetState::Elsewhere { bounds, node, isolation },
         ))
     };
@@ -89,7 +89,8 @@ pub(super) async fn catch_up(targets: &mut [FetchTarget]) {
         let FetchTarget::Open(open) = target else { continue };
         let offset = open.readable.needed_end(open.position.offset);
         let mut watch = open.readable.watch();
-        let has_reached = |view: &Published| view.high_watermark >= offset || view.availability != Availability::Open;
+        let has_reached =
+            |view: &PartitionView| view.high_watermark >= offset || view.availability != Availability::Open;
         drop(timeout_at(deadline, watch.wait_for(|view| has_reached(view) || open.readable.is_retired())).await);
     }
 }

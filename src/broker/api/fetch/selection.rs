@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use oncelog_engine::fetch::Isolation;
 use oncelog_engine::fetch::session::{FetchOutcome, PartitionFetch};
-use oncelog_runtime::reading::fetch_sessions::{Session, SessionWatch};
+use oncelog_runtime::reading::fetch_sessions::{SessionWatch, WatchedFetchSession};
 
 use super::open::{self, FetchTarget};
 use super::replicas;
@@ -15,7 +15,7 @@ use crate::api::ctx::{Call, FetchCtx};
 #[derive(Clone, Copy)]
 pub(super) enum Wanted<'a> {
     Listed(&'a [PartitionFetch]),
-    InSession(&'a Session),
+    InSession(&'a WatchedFetchSession),
 }
 
 impl<'a> Wanted<'a> {

@@ -1,4 +1,4 @@
-use oncelog_engine::catalog::Brokers;
+use oncelog_engine::catalog::ReplicaBrokers;
 use oncelog_engine::catalog::{Topic, TopicSettings};
 use oncelog_engine::{PartitionId, TopicId, TopicName};
 
@@ -60,7 +60,7 @@ fn a_topic_is_complete_in_every_version() {
         declared: None,
         replicas: None,
     };
-    let brokers = Brokers { leader: 1, registered: [1, 2].into_iter().collect(), are_all_replicas: false };
+    let brokers = ReplicaBrokers { leader: 1, registered: [1, 2].into_iter().collect(), are_all_replicas: false };
     let placement = Placement { brokers, serving: vec![BrokerId(1)], incarnation: 3 };
     let response = MetadataResponse::default().with_topics(vec![describe_topic(&topic, &placement)]);
     for version in 0..=13 {

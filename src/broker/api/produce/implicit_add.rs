@@ -5,9 +5,9 @@
 
 use oncelog_engine::PartitionId;
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::txn::Addition;
-use oncelog_engine::txn::late::Origin;
-use oncelog_runtime::broker::Batch;
+use oncelog_engine::txn::TxnAddition;
+use oncelog_engine::txn::late::RequestOrigin;
+use oncelog_runtime::broker::ValidatedBatch;
 use oncelog_runtime::messages::TxnSender;
 use oncelog_wire::codes;
 use oncelog_wire::produce::ProduceRequest;
@@ -31,12 +31,12 @@ pub(super) fn is_needed(ctx: &Ctx, call: &Call, request: &ProduceRequest<'_>, va
 }
 
 /// Adds the partitions of the transactional batches in one step, or refuses all of those batches.
-pub(super) async fn add(ctx: &Ctx, call: &Call, origin: Origin, validated: &mut [Validated]) {
+pub(super) async fn add(ctx: &Ctx, call: &Call, origin: RequestOrigin, validated: &mut [Validated]) {
     let first = validated.iter().find_map(transactional);
     let Some((id, producer)) = first.and_then(|(_, batch)| batch.id.clone().zip(batch.header.producer())) else {
         return;
     };
-    let addition = Addition::of_parts(validated.iter().filter_map(transactional).map(|(part, _)| part));
+    let addition = TxnAddition::of_parts(validated.iter().filter_map(transactional).map(|(part, _)| part));
     let sender = call.client().map(|client| TxnSender { client, origin });
     let Err(refusal) = ctx.broker.add(id, producer, addition, sender, true).await else { return };
     for one in validated {
@@ -48,7 +48,7 @@ pub(super) async fn add(ctx: &Ctx, call: &Call, origin: Origin, validated: &mut 
     }
 }
 
-fn transactional(validated: &Validated) -> Option<(PartitionId, &Batch)> {
+fn transactional(validated: &Validated) -> Option<(PartitionId, &ValidatedBatch)> {
     match validated {
         Validated::Accepted(part, batch) if batch.header.is_transactional() => Some((*part, batch)),
         Validated::Accepted(..) | Validated::Refused(_) | Validated::Unfinished(_) => None,

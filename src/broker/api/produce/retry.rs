@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use oncelog_engine::batch::{Header, checksum};
+use oncelog_engine::batch::{BatchHeader, checksum};
 use oncelog_engine::partition::RetryCause;
 use oncelog_engine::{PartitionId, Refusal};
 use oncelog_wire::codes;
@@ -22,7 +22,7 @@ pub(super) fn cause_of(code: i16) -> RetryCause {
 }
 
 /// Returns the header of a refused batch if its producer will retry it.
-fn retried_header(records: Option<&Bytes>, code: i16) -> Option<Header> {
+fn retried_header(records: Option<&Bytes>, code: i16) -> Option<BatchHeader> {
     let header = validate::header(records.map(AsRef::as_ref))
         .filter(|header| header.producer().is_some() && will_be_retried(header, code))?;
     let batch = records?.get(..header.size()?)?;
@@ -46,7 +46,7 @@ pub(crate) fn report_all(ctx: &Ctx, call: &Call, code: i16) {
 }
 
 /// Clients retry after a retriable error. They also split and resend an oversized batch that has several records.
-fn will_be_retried(header: &Header, code: i16) -> bool {
+fn will_be_retried(header: &BatchHeader, code: i16) -> bool {
     codes::is_retriable(code) || code == codes::code(Refusal::MessageTooLarge) && header.count > 1
 }
 

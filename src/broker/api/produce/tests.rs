@@ -1,10 +1,10 @@
 use bytes::Bytes;
 
-use oncelog_engine::batch::check::{Keys, Rules, TimestampType, check};
+use oncelog_engine::batch::check::{BatchRules, KeyRule, TimestampType, check};
 use oncelog_engine::batch::samples::{assemble, header};
-use oncelog_engine::batch::{CodecBudget, Header, checksum};
+use oncelog_engine::batch::{BatchHeader, CodecBudget, checksum};
 use oncelog_engine::{PartitionId, Refusal};
-use oncelog_runtime::broker::Batch;
+use oncelog_runtime::broker::ValidatedBatch;
 use oncelog_wire::produce::PartitionData;
 
 use super::validate::first_batch;
@@ -13,10 +13,10 @@ use super::{Validated, is_transactional, require_one_producer};
 /// One record without key and value, at the batch's own time.
 const RECORD: &[u8] = &[12, 0, 0, 0, 1, 1, 0];
 
-const RULES: Rules = Rules {
+const RULES: BatchRules = BatchRules {
     max_message_bytes: 1 << 20,
     segment_bytes: 1 << 30,
-    keys: Keys::Optional,
+    keys: KeyRule::Optional,
     timestamp_type: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: i64::MAX,
@@ -24,12 +24,12 @@ const RULES: Rules = Rules {
     produce_version: 9,
 };
 
-fn transactional(id: i64, epoch: i16) -> Header {
-    Header { attributes: 1 << 4, producer_id: id, producer_epoch: epoch, base_sequence: 0, ..header(1) }
+fn transactional(id: i64, epoch: i16) -> BatchHeader {
+    BatchHeader { attributes: 1 << 4, producer_id: id, producer_epoch: epoch, base_sequence: 0, ..header(1) }
 }
 
-fn accepted(part: i64, header: Header) -> Validated {
-    let batch = Batch {
+fn accepted(part: i64, header: BatchHeader) -> Validated {
+    let batch = ValidatedBatch {
         header,
         bytes: Bytes::new(),
         id: None,
@@ -76,7 +76,7 @@ fn the_transactional_bit_is_seen_before_anything_is_checked() {
 #[test]
 fn a_batch_is_cut_out_without_being_copied_unless_its_time_is_wrong() {
     let right = assemble(&header(1), RECORD);
-    let wrong = assemble(&Header { max_timestamp: 5, ..header(1) }, RECORD);
+    let wrong = assemble(&BatchHeader { max_timestamp: 5, ..header(1) }, RECORD);
     for (rule, batch, copied) in [("T-325", right.clone(), false), ("settled", wrong, true)] {
         let mut tailed = batch;
         tailed.extend_from_slice(&[0; 5]);

@@ -2,19 +2,19 @@
 
 use bytes::{Bytes, BytesMut};
 
-use oncelog_engine::batch::check::{self, Rejection, Rules, check};
-use oncelog_engine::batch::recompress::{CompressionType, Recompressed, recompress};
-use oncelog_engine::batch::{CodecBudget, Header, RecordsError};
+use oncelog_engine::batch::check::{self, BatchRejection, BatchRules, check};
+use oncelog_engine::batch::recompress::{CompressionType, RecompressedBatch, recompress};
+use oncelog_engine::batch::{BatchHeader, CodecBudget, RecordsError};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{PartitionId, TransactionalId};
-use oncelog_runtime::broker::Batch;
+use oncelog_runtime::broker::ValidatedBatch;
 
 /// One partition's records and the rules that apply to them.
 #[derive(Debug, Clone)]
 pub(super) struct PartitionRecords {
     pub(super) part: PartitionId,
     pub(super) records: Option<Bytes>,
-    pub(super) rules: Rules,
+    pub(super) rules: BatchRules,
     /// The topic's `compression.type`.
     pub(super) compression: CompressionType,
     /// The transactional id that the request names.
@@ -25,7 +25,7 @@ pub(super) struct PartitionRecords {
 }
 
 impl PartitionRecords {
-    pub(super) fn header(&self) -> Option<Header> {
+    pub(super) fn header(&self) -> Option<BatchHeader> {
         header(self.records.as_deref())
     }
 
@@ -35,12 +35,12 @@ impl PartitionRecords {
     }
 
     /// Validates on the connection's thread. Also returns `None` if the batch needs recompression, which is slow.
-    pub(super) fn validate_inline(&self, budget: &mut CodecBudget) -> Option<Result<Batch, Rejection>> {
+    pub(super) fn validate_inline(&self, budget: &mut CodecBudget) -> Option<Result<ValidatedBatch, BatchRejection>> {
         if self.needs_recompression() { None } else { self.validate(budget) }
     }
 
     /// Returns the batch to store or its rejection. Decompression uses up `budget`, and `None` means that it ran out.
-    pub(super) fn validate(&self, budget: &mut CodecBudget) -> Option<Result<Batch, Rejection>> {
+    pub(super) fn validate(&self, budget: &mut CodecBudget) -> Option<Result<ValidatedBatch, BatchRejection>> {
         let whole = *budget;
         let (header, bytes) = match check(self.records.as_deref(), &self.rules, budget).transpose()? {
             Ok(header) => first_batch(self.records.as_ref(), header),
@@ -48,7 +48,7 @@ impl PartitionRecords {
         };
         Some(self.recompressed(header, bytes, whole).transpose()?.map(|(header, bytes)| {
             let id = self.id.clone().filter(|_| header.is_transactional());
-            Batch {
+            ValidatedBatch {
                 header,
                 bytes,
                 id,
@@ -62,17 +62,19 @@ impl PartitionRecords {
     /// Converts the batch to the topic's codec, if that is a different one.
     fn recompressed(
         &self,
-        header: Header,
+        header: BatchHeader,
         bytes: Bytes,
         budget: CodecBudget,
-    ) -> Result<Option<(Header, Bytes)>, Rejection> {
+    ) -> Result<Option<(BatchHeader, Bytes)>, BatchRejection> {
         if self.compression.instead_of(header.codec()).is_none() {
             return Ok(Some((header, bytes)));
         }
         let max_bytes = usize::try_from(self.rules.max_message_bytes).unwrap_or(usize::MAX);
         match recompress(&bytes, self.compression, max_bytes, budget) {
-            Ok(Recompressed::Batch(bytes)) => Ok(Header::read(&bytes).map(|header| (header, Bytes::from(bytes)))),
-            Ok(Recompressed::TooLarge) => Err(Rejection::too_large()),
+            Ok(RecompressedBatch::Batch(bytes)) => {
+                Ok(BatchHeader::read(&bytes).map(|header| (header, Bytes::from(bytes))))
+            }
+            Ok(RecompressedBatch::TooLarge) => Err(BatchRejection::too_large()),
             // The records were just validated, so the only possible cause is the decompression limit.
             Err(
                 RecordsError::OverBudget
@@ -85,19 +87,19 @@ impl PartitionRecords {
 }
 
 /// Reads the first batch header without validating it. Returns `None` unless its magic is 2.
-pub(super) fn header(records: Option<&[u8]>) -> Option<Header> {
-    Header::read(records?).filter(|header| header.magic == 2)
+pub(super) fn header(records: Option<&[u8]>) -> Option<BatchHeader> {
+    BatchHeader::read(records?).filter(|header| header.magic == 2)
 }
 
 /// Returns the first batch. It is copied only if its maximum timestamp must be corrected.
-pub(super) fn first_batch(records: Option<&Bytes>, header: Header) -> (Header, Bytes) {
+pub(super) fn first_batch(records: Option<&Bytes>, header: BatchHeader) -> (BatchHeader, Bytes) {
     let mut batch = records.cloned().unwrap_or_default();
     batch.truncate(header.size().unwrap_or(0));
-    if Header::read(&batch).is_some_and(|written| written.max_timestamp == header.max_timestamp) {
+    if BatchHeader::read(&batch).is_some_and(|written| written.max_timestamp == header.max_timestamp) {
         return (header, batch);
     }
     let mut copy = BytesMut::from(&*batch);
     check::fix_max_timestamp(&mut copy, &header);
-    let header = Header::read(&copy).unwrap_or(header);
+    let header = BatchHeader::read(&copy).unwrap_or(header);
     (header, copy.freeze())
 }

@@ -19,12 +19,12 @@ use kafka_protocol::messages::{
     WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 
-use oncelog_wire::fetch_response::{Partition, Writer};
+use oncelog_wire::fetch_response::{FetchResponseWriter, FetchedPartition};
 
 use super::{ErrorResponse, unless_empty};
-use crate::api::service::Handled;
+use crate::api::service::HandledRequest;
 use crate::api::topic_keys::Named;
-use crate::api::{Call, Close, Ctx, add_partitions_to_txn, convert, metadata};
+use crate::api::{Call, CloseConnection, Ctx, add_partitions_to_txn, convert, metadata};
 
 /// The first version of Fetch with a top-level error code.
 const TOP_LEVEL_CODE_SINCE: i16 = 7;
@@ -33,7 +33,7 @@ const TOP_LEVEL_CODE_SINCE: i16 = 7;
 pub(super) fn produce(call: &Call, code: i16) -> ErrorResponse {
     let request: ProduceRequest = call.decode()?;
     if request.acks == 0 {
-        return Err(Close(format!("a Produce with acks=0 was refused with error code {code}")));
+        return Err(CloseConnection(format!("a Produce with acks=0 was refused with error code {code}")));
     }
     let topics = request.topic_data.into_iter().map(|topic| {
         let partition = |index| {
@@ -57,15 +57,15 @@ pub(super) fn fetch(call: &Call, code: i16) -> ErrorResponse {
     let request: FetchRequest = call.decode()?;
     if request.topics.is_empty() {
         let whole = call.version >= TOP_LEVEL_CODE_SINCE;
-        return Ok(whole.then(|| Handled::Response(Writer::refusal(call.version, code))));
+        return Ok(whole.then(|| HandledRequest::Response(FetchResponseWriter::refusal(call.version, code))));
     }
-    let mut writer = Writer::begin(call.version, 0, 0, request.topics.len());
+    let mut writer = FetchResponseWriter::begin(call.version, 0, 0, request.topics.len());
     for topic in &request.topics {
         let partitions = topic.partitions.iter();
         let key = Named::of(call, &topic.topic, topic.topic_id).to_key();
-        writer.topic(&key, partitions.map(|partition| Partition::refused(partition.partition, code, None)));
+        writer.topic(&key, partitions.map(|partition| FetchedPartition::refused(partition.partition, code, None)));
     }
-    Ok(Some(Handled::Response(writer.end())))
+    Ok(Some(HandledRequest::Response(writer.end())))
 }
 
 pub(super) fn list_offsets(call: &Call, code: i16) -> ErrorResponse {

@@ -8,7 +8,7 @@ use oncelog_wire::Api;
 use oncelog_wire::guard::samples::sample;
 
 use super::{can_be_refused, refused};
-use crate::api::Close;
+use crate::api::CloseConnection;
 use crate::api::data_tests::Bench;
 
 /// A value that occurs nowhere else in a response.
@@ -64,7 +64,7 @@ async fn every_api_carries_the_code_in_every_version() {
 async fn acks_0_and_empty_requests_carry_no_code() {
     let bench = Bench::new().await;
     let unacknowledged = bench.encoded(Api::Produce, 9, &ProduceRequest::default().with_acks(0));
-    assert!(matches!(refused(&bench.ctx(), &unacknowledged, CODE), Err(Close(_))));
+    assert!(matches!(refused(&bench.ctx(), &unacknowledged, CODE), Err(CloseConnection(_))));
     let nothing = bench.encoded(Api::Produce, 9, &ProduceRequest::default().with_acks(-1));
     assert!(matches!(refused(&bench.ctx(), &nothing, CODE), Ok(None)));
     let whole = bench.encoded(Api::Fetch, 12, &FetchRequest::default());

@@ -14,12 +14,12 @@ use super::{Rights, Verdict, denied};
 use crate::api::ctx::undecodable;
 use crate::api::topic_keys::Named;
 use crate::api::{
-    Call, Close, Ctx, HandlerResult, add_partitions_to_txn, delete_topics, find_coordinator, offset_fetch,
+    Call, CloseConnection, Ctx, HandlerResult, add_partitions_to_txn, delete_topics, find_coordinator, offset_fetch,
     offset_for_leader_epoch, produce, share_fetch, streams_group_heartbeat, sync_group,
 };
 
 /// Decodes a request and checks it.
-type Check = fn(Rights<'_>) -> Result<Verdict, Close>;
+type Check = fn(Rights<'_>) -> Result<Verdict, CloseConnection>;
 
 /// Builds the response to a denied request.
 type BuildDenial = fn(&Ctx, &Call, i16) -> HandlerResult;

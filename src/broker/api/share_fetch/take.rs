@@ -10,15 +10,17 @@ use futures_util::future::{join_all, select_all};
 use tokio::sync::watch;
 
 use oncelog_engine::access::Operation;
-use oncelog_engine::coordinator::share_groups::Placement;
+use oncelog_engine::coordinator::share_groups::WindowPlacement;
 use oncelog_engine::fetch::Isolation;
 use oncelog_engine::group::OffsetReset;
-use oncelog_engine::group::share::{Acquired, Allowance, Offer, Position, SessionView, Ticket, bytes_to_send};
+use oncelog_engine::group::share::{
+    AcquireAllowance, AcquiredRange, SessionView, ShareFetchTicket, ShareOffer, SharePosition, bytes_to_send,
+};
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap};
-use oncelog_runtime::owners::partition::published::Published;
-use oncelog_runtime::owners::partition::readable::{Readable, bounds_at, whole_bounds};
+use oncelog_runtime::owners::partition::published::PartitionView;
+use oncelog_runtime::owners::partition::readable::{ReadableLog, bounds_at, whole_bounds};
 use oncelog_runtime::reading::aborted_reads::SentOffsets;
-use oncelog_runtime::reading::log_reads::{Batches, Portion, ReadRange, Reserved};
+use oncelog_runtime::reading::log_reads::{ReadBatches, ReadPortion, ReadRange, ReservedMemory};
 use oncelog_wire::share::ShareLimits;
 
 use crate::api::fetch::DOWNLOAD_PAUSE;
@@ -35,7 +37,7 @@ const MAX_SKIPS: usize = 64;
 #[derive(Default)]
 pub(super) struct Taken {
     pub(super) records: Bytes,
-    pub(super) acquired: Vec<Acquired>,
+    pub(super) acquired: Vec<AcquiredRange>,
 }
 
 type Results = Vec<(PartitionId, Result<Taken, Refusal>)>;
@@ -44,8 +46,8 @@ type Results = Vec<(PartitionId, Result<Taken, Refusal>)>;
 pub(super) struct Taker<'a> {
     ctx: &'a Ctx,
     call: &'a Call,
-    ticket: Ticket,
-    allowance: Allowance,
+    ticket: ShareFetchTicket,
+    allowance: AcquireAllowance,
     max_bytes: usize,
     max_wait: Duration,
     logs: SortedMap<PartitionId, Log>,
@@ -55,8 +57,8 @@ pub(super) struct Taker<'a> {
 }
 
 struct Log {
-    readable: Readable,
-    watch: watch::Receiver<Published>,
+    readable: ReadableLog,
+    watch: watch::Receiver<PartitionView>,
 }
 
 /// The records of a partition that might be acquired.
@@ -71,12 +73,18 @@ struct Unread {
 }
 
 impl<'a> Taker<'a> {
-    pub(super) fn new(ctx: &'a Ctx, call: &'a Call, ticket: Ticket, limits: ShareLimits, quota_bytes: usize) -> Self {
+    pub(super) fn new(
+        ctx: &'a Ctx,
+        call: &'a Call,
+        ticket: ShareFetchTicket,
+        limits: ShareLimits,
+        quota_bytes: usize,
+    ) -> Self {
         Self {
             ctx,
             call,
             ticket,
-            allowance: Allowance::of(limits.max_records, !limits.is_strict),
+            allowance: AcquireAllowance::of(limits.max_records, !limits.is_strict),
             max_bytes: usize::try_from(limits.max_bytes)
                 .unwrap_or(0)
                 .min(ctx.config.net.max_fetch_bytes)
@@ -124,7 +132,7 @@ impl<'a> Taker<'a> {
             // Without positions, the session has passed to another request, or has no partitions.
             let is_idle = view.positions.is_empty();
             let awaits_download = std::mem::take(&mut self.awaits_download);
-            let has_room = |part: &PartitionId| matches!(view.position(*part), Some(Position::At(_)));
+            let has_room = |part: &PartitionId| matches!(view.position(*part), Some(SharePosition::At(_)));
             let watched = self.logs.iter_mut().filter(|(part, _)| has_room(part));
             let grown: Vec<_> = watched.map(|(_, log)| Box::pin(log.watch.changed())).collect();
             let is_watching = !grown.is_empty();
@@ -188,7 +196,7 @@ impl<'a> Taker<'a> {
         }
         let view = self.ctx.broker.share_view(self.ticket.clone(), placements.clone()).await?;
         // Only the limit on memory leaves a partition without its start offset.
-        for placement in placements.iter().filter(|one| view.position(one.part) == Some(Position::Unstarted)) {
+        for placement in placements.iter().filter(|one| view.position(one.part) == Some(SharePosition::Unstarted)) {
             self.fail(placement.part, Refusal::PolicyViolation);
         }
         Ok(view)
@@ -196,24 +204,26 @@ impl<'a> Taker<'a> {
 
     /// Works out where the group starts in the partitions that it has not read before. It also brings the group back
     /// from beyond the end of a log, where it would miss the records that are written next.
-    async fn placements(&mut self, view: &SessionView) -> Vec<Placement> {
+    async fn placements(&mut self, view: &SessionView) -> Vec<WindowPlacement> {
         let mut placements = Vec::new();
         for (part, seen) in view.positions.iter().copied() {
             let Some(log) = self.logs.get(&part) else { continue };
             let end = whole_bounds(&log.watch.borrow()).map(|bounds| bounds.high_watermark);
             let offset = match (seen, end) {
-                (Position::Unstarted, _) => {
+                (SharePosition::Unstarted, _) => {
                     self.start(part, view.settings.offset_reset, self.isolation(view, part)).await
                 }
-                (Position::At(position), Ok(end)) if position > end && !log.readable.has_acknowledged(position) => {
+                (SharePosition::At(position), Ok(end))
+                    if position > end && !log.readable.has_acknowledged(position) =>
+                {
                     let group = self.ticket.key.group.as_str();
                     tracing::info!(group, part = part.0, position, end, "a share group returns to the end of a log");
                     Ok(end)
                 }
-                (Position::At(_) | Position::Blocked, _) => continue,
+                (SharePosition::At(_) | SharePosition::Blocked, _) => continue,
             };
             match offset {
-                Ok(offset) => placements.push(Placement { part, seen, offset }),
+                Ok(offset) => placements.push(WindowPlacement { part, seen, offset }),
                 // Records were deleted during the search. Clients retry on this error.
                 Err(Refusal::OffsetOutOfRange) => self.fail(part, Refusal::KafkaStorageError),
                 Err(refusal) => self.fail(part, refusal),
@@ -254,7 +264,7 @@ impl<'a> Taker<'a> {
             let isolation = self.isolation(view, *part);
             let Some(log) = self.logs.get_mut(part) else { continue };
             let published = *log.watch.borrow_and_update();
-            let Position::At(position) = *position else { continue };
+            let SharePosition::At(position) = *position else { continue };
             match bounds_at(&published, position, isolation) {
                 Ok(bounds) => {
                     let from = position.max(bounds.log_start);
@@ -320,7 +330,7 @@ impl<'a> Taker<'a> {
     }
 
     /// Has the aborted records among these counted, as far as their transactions have ended.
-    fn count_aborted(&self, part: PartitionId, acquired: &[Acquired]) {
+    fn count_aborted(&self, part: PartitionId, acquired: &[AcquiredRange]) {
         let Some((log, (first, last))) = self.logs.get(&part).zip(acquired.first().zip(acquired.last())) else {
             return;
         };
@@ -342,7 +352,7 @@ impl<'a> Taker<'a> {
 struct Reader<'a> {
     ctx: &'a Ctx,
     call: &'a Call,
-    reserved: Reserved,
+    reserved: ReservedMemory,
     /// How many more records are worth reading.
     records: i64,
     /// Whether no memory is bound to records yet.
@@ -355,14 +365,14 @@ impl Reader<'_> {
     }
 
     /// Returns `None` if nothing is known about the records at the position.
-    async fn offer(&mut self, readable: &Readable, unread: &Unread) -> Result<Option<(Offer, Bytes)>, Refusal> {
+    async fn offer(&mut self, readable: &ReadableLog, unread: &Unread) -> Result<Option<(ShareOffer, Bytes)>, Refusal> {
         let Unread { position, from, limit, isolation, .. } = *unread;
         let mut batches = self.read(readable, from..limit.min(from.saturating_add(self.records)), usize::MAX).await?;
         if batches.bytes.is_empty() {
             // The next batch ends beyond the wanted records, or compaction has left none among them.
             batches = self.read(readable, from..limit, 0).await?;
         }
-        let Batches { bytes, next_offset } = batches;
+        let ReadBatches { bytes, next_offset } = batches;
         let aborted = match isolation {
             Isolation::ReadCommitted if !bytes.is_empty() => {
                 self.ctx.broker.reader().aborted_entries(readable, from, next_offset).await?
@@ -372,10 +382,11 @@ impl Reader<'_> {
         if next_offset == position {
             return Ok(None);
         }
-        let bytes = Offer::without_aborted(bytes, &aborted, next_offset);
+        let bytes = ShareOffer::without_aborted(bytes, &aborted, next_offset);
         let batches = bytes.clone();
-        let describe = move || Offer::of(position..next_offset, from, &batches).map_err(|_| Refusal::CorruptMessage);
-        let offer = if Offer::takes_long(&bytes) {
+        let describe =
+            move || ShareOffer::of(position..next_offset, from, &batches).map_err(|_| Refusal::CorruptMessage);
+        let offer = if ShareOffer::takes_long(&bytes) {
             self.ctx
                 .broker
                 .reader()
@@ -394,10 +405,10 @@ impl Reader<'_> {
     /// Reads at least one batch, unless that exceeds the memory and the request holds records already.
     async fn read(
         &mut self,
-        readable: &Readable,
+        readable: &ReadableLog,
         offsets: Range<Offset>,
         max_bytes: usize,
-    ) -> Result<Batches, Refusal> {
+    ) -> Result<ReadBatches, Refusal> {
         let from = offsets.start;
         let limit = offsets.end;
         let reserved_bytes = self.reserved.bytes();
@@ -405,9 +416,11 @@ impl Reader<'_> {
         let mut range = ReadRange { from, limit, max_bytes, at_least_one: true, reserved_bytes };
         loop {
             let bytes = match self.ctx.broker.reader().read(readable, range).await? {
-                Portion::Batches(batches) => return Ok(batches),
-                Portion::Larger(_) if !self.is_first => return Ok(Batches { bytes: Bytes::new(), next_offset: from }),
-                Portion::Larger(header) => header.size().unwrap_or(0),
+                ReadPortion::Batches(batches) => return Ok(batches),
+                ReadPortion::Larger(_) if !self.is_first => {
+                    return Ok(ReadBatches { bytes: Bytes::new(), next_offset: from });
+                }
+                ReadPortion::Larger(header) => header.size().unwrap_or(0),
             };
             if !self.reserved.grow_to(bytes) {
                 self.reserved.release();

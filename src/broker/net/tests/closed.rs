@@ -47,7 +47,7 @@ async fn after_wait(wait: Wait, frames: &[u8], closes: bool) -> (Broker, TcpStre
             client.write_all(&alone(0)).await.unwrap();
             broker.expect_started([0]).await;
             broker.script.peer.lock().as_ref().unwrap().state.mute.extend(THROTTLE_MS);
-            broker.reply(0, Handled::Nothing);
+            broker.reply(0, HandledRequest::Nothing);
             client.write_all(frames).await.unwrap();
         }
         Wait::FrameMemory | Wait::DecodedMemory => {
@@ -71,14 +71,14 @@ async fn after_wait(wait: Wait, frames: &[u8], closes: bool) -> (Broker, TcpStre
         client.shutdown().await.unwrap();
     }
     match wait {
-        Wait::EarlierRequest => broker.reply(0, Handled::Nothing),
+        Wait::EarlierRequest => broker.reply(0, HandledRequest::Nothing),
         Wait::Throttle => skip_time(Duration::from_millis(THROTTLE_MS.try_into().unwrap())).await,
         Wait::FrameMemory | Wait::DecodedMemory => drop(held),
     }
     (broker, client)
 }
 
-async fn exhausted(net: &Network) {
+async fn exhausted(net: &NetworkState) {
     while !net.budget.free_bytes().contains(&0) {
         tokio::task::yield_now().await;
     }
@@ -116,7 +116,7 @@ async fn a_produce_outlives_its_connection_only_without_acks_and_transaction() {
             broker.expect_quiet().await;
             skip_time(Duration::from_secs(60)).await;
         }
-        [4, 5].into_iter().for_each(|id| broker.reply(id, Handled::Nothing));
+        [4, 5].into_iter().for_each(|id| broker.reply(id, HandledRequest::Nothing));
         broker.expect(Event::Ended("left")).await;
     }
 }

@@ -67,12 +67,12 @@ struct Large {
 
 const LARGE_BYTES: usize = 5 << 20;
 
-impl Service for Large {
-    fn call(&self, _peer: &Arc<Peer>, _request: Incoming) -> HandlerFuture {
-        Box::pin(std::future::ready(Handled::Response(vec![Bytes::from(vec![0; LARGE_BYTES])])))
+impl RequestService for Large {
+    fn call(&self, _peer: &Arc<ClientPeer>, _request: IncomingRequest) -> HandlerFuture {
+        Box::pin(std::future::ready(HandledRequest::Response(vec![Bytes::from(vec![0; LARGE_BYTES])])))
     }
 
-    fn refuse_long(&self, peer: &Arc<Peer>, request: Incoming) -> HandlerFuture {
+    fn refuse_long(&self, peer: &Arc<ClientPeer>, request: IncomingRequest) -> HandlerFuture {
         self.call(peer, request)
     }
 

@@ -12,17 +12,17 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use oncelog_auth::tls::Fingerprint;
+use oncelog_auth::tls::CertFingerprint;
 use oncelog_config::ListenerName;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{KnownMembers, Leadership};
 use oncelog_runtime::events::fencing::ConnectedClients;
 
-use super::{ACCEPTED, Dialer, Hello, HttpClient, SHARED_OUTAGE, Transport};
-use crate::api::service::Peer;
+use super::{ACCEPTED, HttpClient, SHARED_OUTAGE, TunnelDialer, TunnelHello, TunnelTransport};
+use crate::api::service::ClientPeer;
 use crate::net::admission::{LoginSlot, LoginSlots};
 use crate::net::connection;
-use crate::net::listener::{Network, stopped};
+use crate::net::listener::{NetworkState, stopped};
 use crate::net::responses::{ResponseWriter, Socket};
 
 /// How many connections may be in their handshake. Strangers are displaced from these slots as on a secured listener.
@@ -34,12 +34,12 @@ const PORT_NAME: &str = "cluster";
 
 /// Serves a tunnel of an HTTP port until it closes.
 pub type HttpTunnel =
-    Box<dyn Fn(Box<dyn Transport>, HttpClient) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
+    Box<dyn Fn(Box<dyn TunnelTransport>, HttpClient) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
 pub struct TunnelPort {
-    pub dialer: Arc<Dialer>,
+    pub dialer: Arc<TunnelDialer>,
     pub leadership: Arc<Leadership>,
-    pub net: Arc<Network>,
+    pub net: Arc<NetworkState>,
     pub metrics: Arc<Metrics>,
     pub connected: Arc<ConnectedClients>,
     pub http: HttpTunnel,
@@ -79,7 +79,7 @@ impl TunnelPort {
     }
 
     /// A member that has just joined is known only after the roster is read again.
-    async fn is_member(&self, certificate: Fingerprint) -> bool {
+    async fn is_member(&self, certificate: CertFingerprint) -> bool {
         let membership = &self.leadership.membership;
         let lists = |view: &KnownMembers| {
             view.members.iter().flat_map(|it| &it.contact).any(|it| it.certificate == certificate)
@@ -92,7 +92,7 @@ impl TunnelPort {
     }
 
     /// A member's row expires when it, or this leader, loses the database. It gets no tunnel then, but is no stranger.
-    fn may_be_member(&self, certificate: &Fingerprint) -> bool {
+    fn may_be_member(&self, certificate: &CertFingerprint) -> bool {
         let Leadership { membership, writer, .. } = &*self.leadership;
         membership.has_known(certificate) || self.leadership.is_cut_off() || writer.outage().is_some()
     }
@@ -100,7 +100,7 @@ impl TunnelPort {
     async fn run(
         self: Arc<Self>,
         stream: TcpStream,
-        member: Arc<Peer>,
+        member: Arc<ClientPeer>,
         mut slot: LoginSlot,
         mut shutdown: watch::Receiver<bool>,
     ) {
@@ -113,10 +113,10 @@ impl TunnelPort {
             stream.set_nodelay(true)?;
             let (read, write) = Socket::split(stream, &member.state.presence);
             let mut stream = self.dialer.key.accept(tokio::io::join(read, write), is_known).await?;
-            let hello = Hello::read(&mut stream).await?;
+            let hello = TunnelHello::read(&mut stream).await?;
             // A member whose row has expired may only say that it lacks the database.
             match presented.get() {
-                Some(certificate) if hello == Hello::WithoutDatabase || self.is_member(*certificate).await => {
+                Some(certificate) if hello == TunnelHello::WithoutDatabase || self.is_member(*certificate).await => {
                     Ok((stream, hello))
                 }
                 Some(_) | None => Err(io::Error::from(io::ErrorKind::PermissionDenied)),
@@ -133,30 +133,30 @@ impl TunnelPort {
             Err(error) => return self.refused(member.address, &error),
         };
         // The followers limit their HTTP connections, and an operator must get through when Kafka's are all taken.
-        let needs_permit = matches!(hello, Hello::Kafka { .. });
+        let needs_permit = matches!(hello, TunnelHello::Kafka { .. });
         let _permit = tokio::select! {
             permit = self.net.connection_permit(&member.listener), if needs_permit => permit,
             () = std::future::ready(()), if !needs_permit => [None, None],
             _ = &mut slot.displaced => return,
         };
         drop(slot);
-        let is_shared_outage = hello == Hello::WithoutDatabase
+        let is_shared_outage = hello == TunnelHello::WithoutDatabase
             && presented.get().is_some_and(|certificate| self.leadership.note_without_database(*certificate));
         let answer: &[u8] = if is_shared_outage { &[ACCEPTED, SHARED_OUTAGE] } else { &[ACCEPTED] };
         if stream.write_all(answer).await.is_err() || stream.flush().await.is_err() {
             return;
         }
         match hello {
-            Hello::Probe | Hello::WithoutDatabase => {}
-            Hello::Clients(report) => {
+            TunnelHello::Probe | TunnelHello::WithoutDatabase => {}
+            TunnelHello::Clients(report) => {
                 if let Some(follower) = presented.get() {
                     self.connected.clients.take_report(*follower, report);
                 }
             }
-            Hello::Http(client) => (self.http)(Box::new(stream), client).await,
-            Hello::Kafka { address, listener, principal, software } => {
+            TunnelHello::Http(client) => (self.http)(Box::new(stream), client).await,
+            TunnelHello::Kafka { address, listener, principal, software } => {
                 // Its age stays unknown, because the client may have opened its own connection long before the tunnel.
-                let peer = Arc::new(Peer { address, listener, principal, ..Peer::clone(&member) });
+                let peer = Arc::new(ClientPeer { address, listener, principal, ..ClientPeer::clone(&member) });
                 if let Some(software) = software {
                     _ = peer.state.software.get_or_init(|| software);
                 }

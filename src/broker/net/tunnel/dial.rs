@@ -9,9 +9,9 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use oncelog_auth::tls::{ClientStream, MemberKey};
-use oncelog_runtime::cluster::{Contact, HOLD_MS, KnownMembers, Lead, Membership};
+use oncelog_runtime::cluster::{ClusterMembership, CurrentLeader, HOLD_MS, KnownMembers, MemberContact};
 
-use super::{ACCEPTED, Hello, SHARED_OUTAGE};
+use super::{ACCEPTED, SHARED_OUTAGE, TunnelHello};
 
 /// A new leader ends this pause at once.
 const RETRY: Duration = Duration::from_millis(200);
@@ -19,54 +19,55 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 const PROBE_PAUSE: Duration = Duration::from_secs(2);
 
-pub struct Dialer {
+pub struct TunnelDialer {
     pub key: MemberKey,
-    pub membership: Arc<Membership>,
+    pub membership: Arc<ClusterMembership>,
 }
 
-pub struct Tunnel {
+pub struct LeaderTunnel {
     pub stream: ClientStream<TcpStream>,
     /// The leader at its other end.
-    pub lead: Lead,
+    pub lead: CurrentLeader,
 }
 
-pub enum Reached {
-    Leader(Box<Tunnel>),
+pub enum ReachedLeader {
+    Leader(Box<LeaderTunnel>),
     /// This broker serves as the leader by now.
     Itself,
 }
 
-impl Dialer {
+impl TunnelDialer {
     /// The time until which a request that arrives now is held.
     pub fn deadline() -> Instant {
         Instant::now() + Duration::from_millis(HOLD_MS.unsigned_abs())
     }
 
     /// Resolves when this is no longer the lead.
-    pub async fn lead_ends(&self, lead: Lead) {
+    pub async fn lead_ends(&self, lead: CurrentLeader) {
         self.membership.view_when(|view| view.lead != lead).await;
     }
 
     /// Waits before the same leader is tried again.
-    pub async fn pause(&self, lead: Lead) {
+    pub async fn pause(&self, lead: CurrentLeader) {
         drop(timeout(RETRY, self.lead_ends(lead)).await);
     }
 
     /// Opens a tunnel to whichever broker leads, or comes to lead before `deadline`.
-    pub async fn reach(&self, hello: &Hello, deadline: Instant) -> Result<Reached, String> {
+    pub async fn reach(&self, hello: &TunnelHello, deadline: Instant) -> Result<ReachedLeader, String> {
         let mut why = "no broker leads".to_owned();
         let reaching = async {
             loop {
-                let view = self.membership.view_when(|view| view.lead == Lead::Own || view.leader().is_some()).await;
-                if view.lead == Lead::Own {
-                    return Ok(Reached::Itself);
+                let view =
+                    self.membership.view_when(|view| view.lead == CurrentLeader::Own || view.leader().is_some()).await;
+                if view.lead == CurrentLeader::Own {
+                    return Ok(ReachedLeader::Itself);
                 }
                 // The client does better to try its next address at once.
                 contact_of(&view)?;
                 why = "the leader does not respond".to_owned();
                 tokio::select! {
                     dialed = self.dial(&view, hello) => match dialed {
-                        Ok(stream) => return Ok(Reached::Leader(Box::new(Tunnel { stream, lead: view.lead }))),
+                        Ok(stream) => return Ok(ReachedLeader::Leader(Box::new(LeaderTunnel { stream, lead: view.lead }))),
                         Err(failure) => why = failure,
                     },
                     () = self.lead_ends(view.lead) => {}
@@ -78,15 +79,15 @@ impl Dialer {
         reached.unwrap_or_else(|_| Err(self.membership.unreached().unwrap_or(why)))
     }
 
-    async fn dial(&self, view: &KnownMembers, hello: &Hello) -> Result<ClientStream<TcpStream>, String> {
+    async fn dial(&self, view: &KnownMembers, hello: &TunnelHello) -> Result<ClientStream<TcpStream>, String> {
         let contact = contact_of(view)?;
         self.greet(contact, hello).await.map_err(|error| unreachable(contact, &error))
     }
 
     async fn greet(
         &self,
-        Contact { tunnel, certificate, .. }: &Contact,
-        hello: &Hello,
+        MemberContact { tunnel, certificate, .. }: &MemberContact,
+        hello: &TunnelHello,
     ) -> io::Result<ClientStream<TcpStream>> {
         let socket = TcpStream::connect((tunnel.host.as_str(), tunnel.port)).await?;
         socket.set_nodelay(true)?;
@@ -103,11 +104,12 @@ impl Dialer {
     /// Each probe carries what `report` returns.
     pub async fn probe(&self, report: impl Fn() -> String) {
         loop {
-            let is_due = |view: &KnownMembers| view.lead == Lead::Own || view.is_open && view.leader().is_some();
+            let is_due =
+                |view: &KnownMembers| view.lead == CurrentLeader::Own || view.is_open && view.leader().is_some();
             let view = self.membership.view_when(is_due).await;
             let Some(leader) = view.leader() else { return };
             let silent = leader.contact.as_ref().map(|contact| unreachable(contact, &io::ErrorKind::TimedOut.into()));
-            let hello = Hello::Clients(report());
+            let hello = TunnelHello::Clients(report());
             let failure = timeout(PROBE_TIMEOUT, self.dial(&view, &hello)).await.map_or(silent, Result::err);
             let pause = if failure.is_some() { RETRY } else { PROBE_PAUSE };
             self.membership.set_reached(view.lead, failure);
@@ -118,13 +120,13 @@ impl Dialer {
     /// Until this broker leads, tells the leader whenever it lacks the database, and learns whether all members do. After
     /// a failure both send their clients away, and the probe reports the cause.
     pub async fn report_outages(&self) {
-        while self.membership.lead() != Lead::Own {
+        while self.membership.lead() != CurrentLeader::Own {
             let view = self.membership.view();
             if view.is_open
                 && self.membership.lacks_database()
                 && let Ok(leader) = contact_of(&view)
             {
-                let verdict = async { self.greet(leader, &Hello::WithoutDatabase).await?.read_u8().await };
+                let verdict = async { self.greet(leader, &TunnelHello::WithoutDatabase).await?.read_u8().await };
                 if matches!(timeout(REPORT_TIMEOUT, verdict).await, Ok(Ok(SHARED_OUTAGE))) {
                     self.membership.note_shared_outage(leader.lease_ms);
                 }
@@ -134,11 +136,11 @@ impl Dialer {
     }
 }
 
-fn contact_of(view: &KnownMembers) -> Result<&Contact, &'static str> {
+fn contact_of(view: &KnownMembers) -> Result<&MemberContact, &'static str> {
     let contact = view.leader().and_then(|leader| leader.contact.as_ref());
     contact.ok_or("the leader has published no address for forwarded requests")
 }
 
-fn unreachable(leader: &Contact, error: &io::Error) -> String {
+fn unreachable(leader: &MemberContact, error: &io::Error) -> String {
     format!("the leader cannot be reached at {} (its cluster.advertised): {error}", leader.tunnel)
 }

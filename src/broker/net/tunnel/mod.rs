@@ -1,6 +1,6 @@
 //! A *tunnel* is a TLS connection from a follower to the leader's `cluster.bind`, on behalf of one client.
 //!
-//! The follower sends a [`Hello`], and the leader one byte. What follows is what the client would send the leader itself:
+//! The follower sends a [`TunnelHello`], and the leader one byte. What follows is what the client would send the leader itself:
 //! Kafka's frames, or HTTP. The leader believes the hello because the certificate is a member's.
 
 mod accept;
@@ -12,10 +12,10 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 
 pub use accept::{HttpTunnel, TunnelPort};
-pub use dial::{Dialer, Reached, Tunnel};
+pub use dial::{LeaderTunnel, ReachedLeader, TunnelDialer};
 use oncelog_config::ListenerName;
 use oncelog_engine::access::Principal;
-use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::fields::{RowReader, RowWriter};
 
 /// Members of two releases talk to each other during an upgrade, so later ones may only add fields at the end.
 const VERSION: u8 = 1;
@@ -24,12 +24,12 @@ const SHARED_OUTAGE: u8 = 1;
 /// A principal comes from a certificate or a token, which are shorter, and so is a list of clients.
 const MAX_HELLO_BYTES: usize = 1 << 20;
 
-pub trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
+pub trait TunnelTransport: AsyncRead + AsyncWrite + Unpin + Send {}
 
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> TunnelTransport for T {}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Hello {
+pub enum TunnelHello {
     /// The follower only checks that it reaches the leader.
     Probe,
     /// The follower lacks the database. The leader answers with a second byte if all members do. A leader of an earlier
@@ -64,10 +64,10 @@ pub enum HttpPort {
     Console,
 }
 
-impl Hello {
+impl TunnelHello {
     /// The bytes begin with their length.
     fn encode(&self) -> Vec<u8> {
-        let mut out = Writer::versioned(VERSION);
+        let mut out = RowWriter::versioned(VERSION);
         match self {
             Self::Probe => out.u8(0),
             Self::WithoutDatabase => out.u8(0).u8(1),
@@ -87,7 +87,7 @@ impl Hello {
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut from = Reader::versioned(bytes, VERSION)?;
+        let mut from = RowReader::versioned(bytes, VERSION)?;
         let port = match from.u8()? {
             0 => {
                 return Some(match from.u8() {

@@ -52,13 +52,13 @@ const fn requested(number: u64, cause: EndCause) -> Event<'static> {
 fn decided(number: u64, decision_id: Option<u64>, cause: EndCause, named: &[NamedPartition]) -> Event<'_> {
     static ID: LazyLock<TransactionalId> = LazyLock::new(|| "unused".into());
     let (outcome, partitions) = (Outcome::Abort, named.len());
-    let decision = Decision { number, decision_id, outcome, cause, partitions, open_ms: 0, sealing_ms: 0, now: NOW };
+    let decision = TxnDecision { number, decision_id, outcome, cause, partitions, open_ms: 0, sealing_ms: 0, now: NOW };
     Event::Decided { id: &ID, decision, named }
 }
 
-fn timeout_fencing(id: &TransactionalId) -> Fencing {
+fn timeout_fencing(id: &TransactionalId) -> FencingEvent {
     let (id, reason) = (id.clone(), FencingReason::TimeoutBump);
-    Fencing { id, old: OWNER, new: OWNER, reason, old_client: None, new_client: None, aborts: true, now: NOW }
+    FencingEvent { id, old: OWNER, new: OWNER, reason, old_client: None, new_client: None, aborts: true, now: NOW }
 }
 
 fn named(count: i32) -> Vec<NamedPartition> {

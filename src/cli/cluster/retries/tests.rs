@@ -5,7 +5,9 @@ use tempfile::TempDir;
 
 use oncelog_clock::Clock;
 use oncelog_cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
-use oncelog_cluster::{Checkpoint, Claimed, Follower, RestoreRequest, Writer, export, leave, restore};
+use oncelog_cluster::{
+    CheckpointRun, ClaimResult, JournalFollower, LeaderWriter, RestoreRequest, export, leave, restore,
+};
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_server::BackEnds;
@@ -24,7 +26,7 @@ struct Paused {
     on_pause: Mutex<Option<OnPause>>,
 }
 
-impl Timing for Paused {
+impl ClusterTiming for Paused {
     fn now(&self) -> Now {
         let mono_ms = self.mono_ms.load(Ordering::Relaxed);
         Now { mono_ms, wall_ms: mono_ms }
@@ -53,22 +55,22 @@ impl Bench {
         Arc::new(move |line| said.lock().push(line.to_owned()))
     }
 
-    fn setup(&mut self) -> Setup {
+    fn setup(&mut self) -> ClusterSetup {
         let journal = self.journal.clone();
         let plain =
             BackEnds { connect: Arc::new(move || Box::new(journal.clone())), objects: Arc::new(self.objects.clone()) };
         self.caches.push(TempDir::new().unwrap());
         let dir: &Path = self.caches.last().unwrap().path();
         let setup = plain.setup(&Config::builtin(), dir, &Clock::system()).unwrap();
-        waiting_with(Setup { timing: self.timing.clone(), ..setup }, self.say())
+        waiting_with(ClusterSetup { timing: self.timing.clone(), ..setup }, self.say())
     }
 
     /// Creates a cluster with a checkpoint, and returns its leader.
-    fn lead(&mut self) -> Arc<Writer> {
-        let Claimed::Won(writer) = Box::new(Follower::start(&self.setup()).unwrap()).claim().unwrap() else {
+    fn lead(&mut self) -> Arc<LeaderWriter> {
+        let ClaimResult::Won(writer) = Box::new(JournalFollower::start(&self.setup()).unwrap()).claim().unwrap() else {
             panic!("nobody leads")
         };
-        let mut checkpoint = Checkpoint::begin(&writer).unwrap();
+        let mut checkpoint = CheckpointRun::begin(&writer).unwrap();
         while checkpoint.step(&writer).unwrap().is_none() {}
         writer
     }
@@ -109,7 +111,7 @@ fn a_call_waits_as_long_as_its_error_may_pass() {
 /// Each call of each command fails once, with and without having taken effect.
 #[test]
 fn commands_outlast_a_failure_of_any_call() {
-    type Command = fn(&Setup) -> Result<(), StoreError>;
+    type Command = fn(&ClusterSetup) -> Result<(), StoreError>;
     let commands: [(&str, Command); 3] = [
         ("export", |setup| export(setup, None, &MemDisk::default(), &|_| {}).map(drop)),
         ("restore", |setup| restore(setup, RestoreRequest::default(), &|_| {}).map(drop)),
@@ -145,7 +147,7 @@ fn commands_outlast_a_failure_of_any_call() {
 #[test]
 fn a_journal_that_brokers_use_is_not_replaced_again() {
     let mut bench = Bench::default();
-    let row = |number| Row { at: Position { number, writer: 1, lap: 0 }, body: Bytes::new() };
+    let row = |number| FrameRow { at: FramePosition { number, writer: 1, lap: 0 }, body: Bytes::new() };
     let mut broker = bench.journal.clone();
     // The first call fails, and this is what it has left by the time of the second.
     *bench.timing.on_pause.lock() = Some(Box::new(move |_| {

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use oncelog_engine::SortedMap;
 
-use crate::Transfers;
+use crate::TransferLimits;
 use crate::checkpoints::packing::are_close;
 use crate::journal::format::{ObjectName, Piece};
 
@@ -96,7 +96,7 @@ impl<W: Clone, O: Clone> Queue<W, O> {
     }
 
     /// Takes the first download and its waiting neighbors, unless the running requests leave no room for them.
-    pub(super) fn take(&mut self, limits: &Transfers) -> Option<Taken<W>> {
+    pub(super) fn take(&mut self, limits: &TransferLimits) -> Option<Taken<W>> {
         let (&(priority, _), &(object, offset)) = self.turns.first_key_value()?;
         let of_object = self.downloads.range((object, 0)..=(object, u32::MAX)).map(|(_, download)| download);
         let waiting: Vec<Piece> = of_object.filter(|it| it.turn.is_some()).map(|it| it.piece).collect();
@@ -146,8 +146,8 @@ mod tests {
     use super::Priority::{Ahead, Sequential, Urgent};
     use super::*;
 
-    const LIMITS: Transfers =
-        Transfers { download_threads: 4, download_bytes: 1 << 20, page_bytes: 0, upload_threads: 0 };
+    const LIMITS: TransferLimits =
+        TransferLimits { download_threads: 4, download_bytes: 1 << 20, page_bytes: 0, upload_threads: 0 };
 
     /// Each row lists requests as object, offset and length in KiB, and then the indexes of those that run together.
     #[test]

@@ -11,9 +11,9 @@ use oncelog_store::{StoreError, parallel};
 use super::Bucket;
 use super::unreadable::Unread;
 use crate::cache::chunks::as_usize;
-use crate::journal::format::{ObjectName, Page, Piece, PiecePage, Place};
+use crate::journal::format::{BucketPlace, ObjectName, Page, Piece, PiecePage};
 use crate::services::backend::Unavailable;
-use crate::state::spans::{Span, Spans};
+use crate::state::spans::{ByteSpan, ByteSpans};
 
 /// This many pages are in memory while they are read side by side.
 pub(crate) const PAGES_AT_ONCE: usize = 32;
@@ -112,29 +112,32 @@ impl Bucket {
         }
     }
 
-    pub(crate) fn page_pieces(&self, page: &PiecePage) -> Result<Spans<Piece>, StoreError> {
+    pub(crate) fn page_pieces(&self, page: &PiecePage) -> Result<ByteSpans<Piece>, StoreError> {
         let name = self.data_name(&page.page.piece.object);
         let pieces = page.decode_pieces(&self.page(&page.page)?);
         pieces.ok_or_else(|| StoreError::damaged(format!("a page in object {name} cannot be decoded")))
     }
 
     /// Reads pages side by side, and returns the pieces that each has within its span.
-    pub(crate) fn read_pages(&self, pages: &[Span<Arc<PiecePage>>]) -> Vec<Result<Vec<Span<Piece>>, StoreError>> {
+    pub(crate) fn read_pages(
+        &self,
+        pages: &[ByteSpan<Arc<PiecePage>>],
+    ) -> Vec<Result<Vec<ByteSpan<Piece>>, StoreError>> {
         self.in_parallel(pages, |span| Ok(self.page_pieces(&span.value)?.within(&span.range).collect()))
     }
 
     /// Returns the pieces of these spans, whether they are in pages or not.
-    pub(crate) fn pieces_of(&self, spans: &[Span<Place>]) -> Result<Vec<Span<Piece>>, StoreError> {
-        let page_of = |span: &Span<Place>| match &span.value {
-            Place::Piece(_) => None,
-            Place::Page(page) => Some(Span { range: span.range.clone(), value: Arc::clone(page) }),
+    pub(crate) fn pieces_of(&self, spans: &[ByteSpan<BucketPlace>]) -> Result<Vec<ByteSpan<Piece>>, StoreError> {
+        let page_of = |span: &ByteSpan<BucketPlace>| match &span.value {
+            BucketPlace::Piece(_) => None,
+            BucketPlace::Page(page) => Some(ByteSpan { range: span.range.clone(), value: Arc::clone(page) }),
         };
         let mut of_pages = self.read_pages(&spans.iter().filter_map(page_of).collect::<Vec<_>>()).into_iter();
         let mut pieces = Vec::new();
-        for Span { range, value } in spans {
+        for ByteSpan { range, value } in spans {
             match value {
-                Place::Piece(piece) => pieces.push(Span { range: range.clone(), value: *piece }),
-                Place::Page(_) => pieces.extend(of_pages.next().transpose()?.into_iter().flatten()),
+                BucketPlace::Piece(piece) => pieces.push(ByteSpan { range: range.clone(), value: *piece }),
+                BucketPlace::Page(_) => pieces.extend(of_pages.next().transpose()?.into_iter().flatten()),
             }
         }
         Ok(pieces)

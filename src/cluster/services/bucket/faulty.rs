@@ -8,7 +8,7 @@ use std::ops::Range;
 use parking_lot::Mutex;
 
 use oncelog_engine::{SortedMap, SortedSet};
-use oncelog_store::error::Damage;
+use oncelog_store::error::DataDamage;
 
 use super::Bucket;
 use crate::journal::format::ObjectName;
@@ -32,7 +32,7 @@ pub(crate) struct FaultyObjects(Mutex<SortedMap<String, Faulty>>);
 
 struct Faulty {
     /// It is a failed read if the object is unreadable.
-    damage: Damage,
+    damage: DataDamage,
     /// The bytes of the object whose read has failed.
     range: Range<u64>,
     standing: Standing,
@@ -64,7 +64,7 @@ impl Faulty {
 
 /// What reads find.
 impl FaultyObjects {
-    pub(crate) fn note(&self, name: &str, range: Range<u64>, damage: &Damage) {
+    pub(crate) fn note(&self, name: &str, range: Range<u64>, damage: &DataDamage) {
         let mut all = self.0.lock();
         if let Some(known) = all.get_mut(name) {
             known.damage = damage.clone();
@@ -208,7 +208,7 @@ mod tests {
     fn a_full_list_makes_room_for_new_objects_and_each_checkpoint_takes_a_few() {
         let faulty = FaultyObjects::default();
         let name = |counter| format!("c/data/{}", ObjectName { counter, ..ObjectName::default() });
-        let note = |counter| faulty.note(&name(counter), WHOLE, &Damage::of_content(String::new()));
+        let note = |counter| faulty.note(&name(counter), WHOLE, &DataDamage::of_content(String::new()));
         (0..=10_000).for_each(note);
         assert!(!faulty.contains(&name(10_000)));
         assert_eq!(faulty.take_due(0).len(), NEW_AT_ONCE);

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
-use oncelog_store::error::{Damage, DamageCause};
+use oncelog_store::error::{DamageCause, DataDamage};
 
 use super::Bucket;
 use super::faulty::WHOLE;
@@ -22,7 +22,7 @@ const REFUSALS: usize = 3;
 /// Why a read has no answer.
 pub(super) enum Unread {
     BucketAway(Unavailable),
-    Object(Damage),
+    Object(DataDamage),
 }
 
 /// What an unreadable object gives.
@@ -47,7 +47,7 @@ impl From<Unread> for Unavailable {
     }
 }
 
-fn with_advice(damage: &Damage) -> String {
+fn with_advice(damage: &DataDamage) -> String {
     format!("{}. Make the object readable, or delete it to give it up", damage.why)
 }
 
@@ -93,7 +93,7 @@ impl Bucket {
                     return Ok(None);
                 }
                 let why = format!("object {name} cannot be read, although other objects can. For this one, {error}");
-                let damage = Damage { why, cause: DamageCause::FailedRead };
+                let damage = DataDamage { why, cause: DamageCause::FailedRead };
                 self.faulty.note(name, range.filter(|range| !range.is_empty()).unwrap_or(WHOLE), &damage);
                 return Err(Unread::Object(damage));
             }

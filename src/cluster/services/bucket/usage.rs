@@ -9,9 +9,9 @@ use oncelog_store::StoreError;
 use super::Bucket;
 use super::data::PAGES_AT_ONCE;
 use crate::checkpoints::manifest::Manifest;
-use crate::journal::format::{ObjectName, Piece, PiecePage, Retained};
+use crate::journal::format::{ObjectName, Piece, PiecePage, RetainedCheckpoint};
 use crate::state::notes::PossibleLoss;
-use crate::state::spans::Span;
+use crate::state::spans::ByteSpan;
 
 /// [`Bucket::usage`] reads no more pages than this, so that it answers soon.
 const NEWEST_PAGES: usize = 1_000;
@@ -22,7 +22,7 @@ pub struct BucketUsage {
     /// The format of the newest checkpoint.
     pub format: Option<u8>,
     /// The retained checkpoints, oldest first.
-    pub checkpoints: Vec<Retained>,
+    pub checkpoints: Vec<RetainedCheckpoint>,
     /// The size of the newest one's files.
     pub live_bytes: u64,
     /// The size of all objects with pieces and pages.
@@ -39,11 +39,11 @@ impl Bucket {
     /// Passes on the pieces of `pages` in the objects with these `names`. Returns the objects of the pages that are lost.
     pub(crate) fn each_paged_piece(
         &self,
-        pages: &[Span<Arc<PiecePage>>],
+        pages: &[ByteSpan<Arc<PiecePage>>],
         names: &Range<ObjectName>,
-        visit: &mut dyn FnMut(Span<Piece>),
+        visit: &mut dyn FnMut(ByteSpan<Piece>),
     ) -> Result<Vec<ObjectName>, StoreError> {
-        let overlaps = |span: &&Span<Arc<PiecePage>>| {
+        let overlaps = |span: &&ByteSpan<Arc<PiecePage>>| {
             *span.value.objects.start() < names.end && names.start <= *span.value.objects.end()
         };
         let mut lost = Vec::new();
@@ -73,7 +73,7 @@ impl Bucket {
         self.compare(&manifest, &pages)
     }
 
-    fn compare(&self, manifest: &Manifest, pages: &[Span<Arc<PiecePage>>]) -> Result<BucketUsage, StoreError> {
+    fn compare(&self, manifest: &Manifest, pages: &[ByteSpan<Arc<PiecePage>>]) -> Result<BucketUsage, StoreError> {
         let mut usage = BucketUsage {
             format: Some(manifest.format),
             checkpoints: manifest.checkpoints.clone(),

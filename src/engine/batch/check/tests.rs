@@ -1,14 +1,14 @@
 #![expect(clippy::arithmetic_side_effects, reason = "a test may count freely: an overflow fails it")]
 
 use super::*;
-use crate::batch::samples::{self, Entry};
+use crate::batch::samples::{self, SampleRecord};
 
 const NOW_MS: i64 = 1_700_000_000_000;
 
-const RULES: Rules = Rules {
+const RULES: BatchRules = BatchRules {
     max_message_bytes: 1_048_588,
     segment_bytes: 1 << 30,
-    keys: Keys::Optional,
+    keys: KeyRule::Optional,
     timestamp_type: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: 3_600_000,
@@ -16,15 +16,15 @@ const RULES: Rules = Rules {
     produce_version: 9,
 };
 
-fn check(records: Option<&[u8]>, rules: &Rules) -> Result<Header, Rejection> {
+fn check(records: Option<&[u8]>, rules: &BatchRules) -> Result<BatchHeader, BatchRejection> {
     super::check(records, rules, &mut { CodecBudget::MAX }).map(|header| header.expect("the budget is large enough"))
 }
 
-fn entries(count: usize) -> Vec<Entry> {
-    vec![Entry { value: Some(b"value".to_vec()), key: Some(b"key".to_vec()), ..Entry::default() }; count]
+fn entries(count: usize) -> Vec<SampleRecord> {
+    vec![SampleRecord { value: Some(b"value".to_vec()), key: Some(b"key".to_vec()), ..SampleRecord::default() }; count]
 }
 
-fn batch(change: impl Fn(&mut Header)) -> Vec<u8> {
+fn batch(change: impl Fn(&mut BatchHeader)) -> Vec<u8> {
     let mut header = samples::header(3);
     change(&mut header);
     samples::assemble(&header, &samples::encode(&entries(3)))
@@ -41,13 +41,13 @@ fn raw(change: impl Fn(&mut Vec<u8>)) -> Vec<u8> {
 }
 
 fn with(payload: &[u8], codec: i16) -> Vec<u8> {
-    samples::assemble(&Header { attributes: codec, ..samples::header(3) }, payload)
+    samples::assemble(&BatchHeader { attributes: codec, ..samples::header(3) }, payload)
 }
 
 /// The error code and whether the log start offset is reported (T-318), or `None` if the batch is accepted.
 type Wanted = Option<(Refusal, bool)>;
 
-fn verdict(records: Option<&[u8]>, rules: &Rules) -> Wanted {
+fn verdict(records: Option<&[u8]>, rules: &BatchRules) -> Wanted {
     check(records, rules).err().map(|no| (no.refusal, no.show_log_start))
 }
 
@@ -88,17 +88,17 @@ fn shape() {
     let cut = check(Some(&raw(|bytes| bytes.extend([9; 11]))), &RULES).unwrap();
     assert_eq!(cut.size(), Some(good().len()), "T-325");
     let zstd = with(&samples::compress(4, &samples::encode(&entries(3))), 4);
-    let old = Rules { produce_version: 6, ..RULES };
+    let old = BatchRules { produce_version: 6, ..RULES };
     assert_eq!(verdict(Some(&zstd), &old), Some((Refusal::UnsupportedCompressionType, false)), "T-324");
     assert_eq!(verdict(Some(&zstd), &RULES), None, "T-324");
 }
 
-fn producer(header: &mut Header) {
+fn producer(header: &mut BatchHeader) {
     (header.producer_id, header.producer_epoch, header.base_sequence) = (7, 0, 0);
 }
 
 /// How a good header is changed.
-type FieldChange = fn(&mut Header);
+type FieldChange = fn(&mut BatchHeader);
 
 const STAMPED: Wanted = Some((Refusal::InvalidTimestamp, true));
 
@@ -130,14 +130,14 @@ fn fields() {
     for (name, change, wanted) in FIELDS {
         assert_eq!(verdict(Some(&batch(change)), &RULES), *wanted, "{name}");
     }
-    let stamped = Rules { timestamp_type: TimestampType::LogAppendTime, ..RULES };
+    let stamped = BatchRules { timestamp_type: TimestampType::LogAppendTime, ..RULES };
     let flagged = batch(|header| header.attributes = 8);
     assert_eq!(verdict(Some(&flagged), &stamped), Some((Refusal::InvalidTimestamp, true)), "T-340");
-    let small = Rules { max_message_bytes: 61, ..RULES };
+    let small = BatchRules { max_message_bytes: 61, ..RULES };
     assert_eq!(verdict(Some(&good()), &small), Some((Refusal::MessageTooLarge, false)), "T-331");
-    let small = Rules { segment_bytes: 61, ..RULES };
+    let small = BatchRules { segment_bytes: 61, ..RULES };
     assert_eq!(verdict(Some(&good()), &small), Some((Refusal::RecordListTooLarge, false)), "T-342");
-    let small = Rules { max_message_bytes: 61, segment_bytes: 61, ..RULES };
+    let small = BatchRules { max_message_bytes: 61, segment_bytes: 61, ..RULES };
     let both = raw(|bytes| bytes[70] ^= 1);
     assert_eq!(verdict(Some(&both), &small), Some((Refusal::MessageTooLarge, false)), "T-331 before T-332");
 }
@@ -167,10 +167,15 @@ fn parsing() {
 /// T-338 to T-340a.
 #[test]
 fn keys_and_times() {
-    let at = |delta_ms: i64, key: bool| Entry { delta_ms, key: key.then(|| b"k".to_vec()), ..Entry::default() };
-    let rules = Rules { before_max_ms: 1000, after_max_ms: 1000, keys: Keys::Needed, ..RULES };
-    let validate = |rules: &Rules, times: [Entry; 3]| check(Some(&with(&samples::encode(&times), 0)), rules);
-    let bad = |result: Result<Header, Rejection>| {
+    let at = |delta_ms: i64, key: bool| SampleRecord {
+        delta_ms,
+        key: key.then(|| b"k".to_vec()),
+        ..SampleRecord::default()
+    };
+    let rules = BatchRules { before_max_ms: 1000, after_max_ms: 1000, keys: KeyRule::Needed, ..RULES };
+    let validate =
+        |rules: &BatchRules, times: [SampleRecord; 3]| check(Some(&with(&samples::encode(&times), 0)), rules);
+    let bad = |result: Result<BatchHeader, BatchRejection>| {
         let no = result.unwrap_err();
         assert!(no.show_log_start && no.message.is_some());
         (no.refusal, no.bad_records.iter().map(|(index, _)| *index).collect::<Vec<_>>())
@@ -185,10 +190,10 @@ fn keys_and_times() {
     assert_eq!(bad(keyless), (Refusal::InvalidRecord, vec![0, 2]), "T-338");
     let mixed = validate(&rules, [at(0, false), at(1001, true), at(0, false)]);
     assert_eq!(bad(mixed), (Refusal::InvalidTimestamp, vec![0, 1, 2]), "T-340a");
-    let stamped = Rules { timestamp_type: TimestampType::LogAppendTime, ..rules };
+    let stamped = BatchRules { timestamp_type: TimestampType::LogAppendTime, ..rules };
     assert!(validate(&stamped, [at(0, true), at(-9999, true), at(9999, true)]).is_ok(), "T-345");
 
-    let many = vec![Entry::default(); 5000];
+    let many = vec![SampleRecord::default(); 5000];
     let header = samples::header(5000);
     let no = check(Some(&samples::assemble(&header, &samples::encode(&many))), &rules).unwrap_err();
     assert_eq!(no.bad_records.len(), MAX_BAD_RECORDS);
@@ -198,13 +203,13 @@ fn keys_and_times() {
 /// The stored maximum timestamp comes from the records, not from the client's header.
 #[test]
 fn largest_timestamp() {
-    let times = [5, 70, 20].map(|delta_ms| Entry { delta_ms, ..Entry::default() });
+    let times = [5, 70, 20].map(|delta_ms| SampleRecord { delta_ms, ..SampleRecord::default() });
     for codec in 0..=4 {
         let mut bytes = with(&samples::compress(codec, &samples::encode(&times)), codec);
         let header = check(Some(&bytes), &RULES).unwrap();
         assert_eq!(header.max_timestamp, NOW_MS + 70);
         fix_max_timestamp(&mut bytes, &header);
-        let stored = Header::read(&bytes).unwrap();
+        let stored = BatchHeader::read(&bytes).unwrap();
         assert_eq!((stored.max_timestamp, stored.crc), (NOW_MS + 70, checksum(&bytes)));
         let again = check(Some(&bytes), &RULES).unwrap();
         let before = bytes.clone();

@@ -1,20 +1,26 @@
 use super::*;
-use crate::batch::samples::{self, Entry};
+use crate::batch::samples::{self, SampleRecord};
 
 const KEY: &[u8] = b"trace";
-const WIDE: Search = Search { plain_bytes: 1 << 20, decompressed_bytes: 1 << 20, values: 8, value_bytes: 8 };
+const WIDE: HeaderSearch =
+    HeaderSearch { plain_bytes: 1 << 20, decompressed_bytes: 1 << 20, values: 8, value_bytes: 8 };
 
-fn entry(headers: &[(&'static str, Option<&'static str>)], value_bytes: usize) -> Entry {
-    Entry { delta_ms: 0, key: Some(b"k".to_vec()), value: Some(vec![b'v'; value_bytes]), headers: headers.to_vec() }
+fn entry(headers: &[(&'static str, Option<&'static str>)], value_bytes: usize) -> SampleRecord {
+    SampleRecord {
+        delta_ms: 0,
+        key: Some(b"k".to_vec()),
+        value: Some(vec![b'v'; value_bytes]),
+        headers: headers.to_vec(),
+    }
 }
 
-fn batch(codec: i16, entries: &[Entry]) -> Vec<u8> {
+fn batch(codec: i16, entries: &[SampleRecord]) -> Vec<u8> {
     let header = samples::header(i32::try_from(entries.len()).unwrap());
     let attributes = if codec == 5 { 2 } else { codec };
-    samples::assemble(&Header { attributes, ..header }, &samples::compress(codec, &samples::encode(entries)))
+    samples::assemble(&BatchHeader { attributes, ..header }, &samples::compress(codec, &samples::encode(entries)))
 }
 
-fn found(batch: &[u8], search: Search) -> Vec<String> {
+fn found(batch: &[u8], search: HeaderSearch) -> Vec<String> {
     header_values(batch, KEY, &search).into_iter().map(|value| String::from_utf8(value).unwrap()).collect()
 }
 
@@ -35,7 +41,7 @@ fn different_values_are_found_in_every_codec() {
 fn a_search_stays_within_its_budget() {
     let near = entry(&[("trace", Some("near"))], 10);
     let far = entry(&[("trace", Some("far"))], 10_000);
-    let narrow = Search { plain_bytes: 5_000, decompressed_bytes: 5_000, ..WIDE };
+    let narrow = HeaderSearch { plain_bytes: 5_000, decompressed_bytes: 5_000, ..WIDE };
     for codec in 0..=5 {
         let both = batch(codec, &[near.clone(), far.clone()]);
         assert_eq!(found(&both, WIDE), ["near", "far"], "codec {codec}");
@@ -45,7 +51,7 @@ fn a_search_stays_within_its_budget() {
         let wanted: &[&str] = if whole { &[] } else { &["near"] };
         assert_eq!(within, wanted, "codec {codec}");
     }
-    let one = Search { values: 1, ..WIDE };
+    let one = HeaderSearch { values: 1, ..WIDE };
     assert_eq!(found(&batch(0, &[near, far]), one), ["near"]);
 }
 

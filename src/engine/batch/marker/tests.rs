@@ -11,8 +11,8 @@ const COMMIT: &str = "000000000000002a0000004200000000020e5f75350030000000000000
 const ABORT: &str = "000000000000002a000000420000000002fa61a37d0030000000000000018bcfe568000000018bcfe568
     0000000000000003e80005ffffffff000000012000000008000000000c00000000000300";
 
-fn marker(outcome: Outcome) -> Marker {
-    Marker { producer: Producer { id: 1000, epoch: 5 }, outcome, coordinator_epoch: 3 }
+fn marker(outcome: Outcome) -> TxnMarker {
+    TxnMarker { producer: Producer { id: 1000, epoch: 5 }, outcome, coordinator_epoch: 3 }
 }
 
 /// T-401, T-402: byte for byte.
@@ -22,12 +22,12 @@ fn golden() {
         let bytes = write(&marker(outcome), 42, 0, 1_700_000_000_000, false);
         assert_eq!(bytes.to_vec(), hex(vector), "{outcome:?}");
         assert_eq!(read(&bytes), Some(ReadMarker { outcome: Some(outcome), coordinator_epoch: 3 }));
-        let header = Header::read(&bytes).unwrap();
+        let header = BatchHeader::read(&bytes).unwrap();
         assert_eq!(header.size(), Some(MARKER_BYTES));
         assert!(header.is_control() && header.is_transactional() && !header.is_log_append_time());
     }
     let stamped = write(&marker(Outcome::Commit), 42, 0, 1, true);
-    let header = Header::read(&stamped).unwrap();
+    let header = BatchHeader::read(&stamped).unwrap();
     assert!(header.is_log_append_time());
     assert_eq!(header.crc, checksum(&stamped));
 }
@@ -50,20 +50,20 @@ const CONTROL: &[Line] = &[
     ("short value", &[0, 0, 0, 1], &[0, 0, 0], 0, None),
 ];
 
-fn control(records: &[samples::Entry]) -> Vec<u8> {
+fn control(records: &[samples::SampleRecord]) -> Vec<u8> {
     let header = samples::header(i32::try_from(records.len()).unwrap());
-    samples::assemble(&Header { attributes: 0x30, ..header }, &samples::encode(records))
+    samples::assemble(&BatchHeader { attributes: 0x30, ..header }, &samples::encode(records))
 }
 
 #[test]
 fn reading() {
     for (name, key, value, delta_ms, wanted) in CONTROL {
         let (key, value) = (Some(key.to_vec()), Some(value.to_vec()));
-        let record = samples::Entry { delta_ms: *delta_ms, key, value, headers: Vec::new() };
+        let record = samples::SampleRecord { delta_ms: *delta_ms, key, value, headers: Vec::new() };
         assert_eq!(read(&control(&[record])), *wanted, "{name}");
     }
     assert_eq!(read(&control(&[])), None, "no record");
-    let data = samples::assemble(&samples::header(1), &samples::encode(&[samples::Entry::default()]));
+    let data = samples::assemble(&samples::header(1), &samples::encode(&[samples::SampleRecord::default()]));
     assert_eq!(read(&data), None, "a data batch");
     let whole = write(&marker(Outcome::Abort), 0, 0, 0, false);
     for end in 0..whole.len() {

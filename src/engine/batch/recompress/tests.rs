@@ -1,6 +1,6 @@
 use super::*;
-use crate::batch::check::{Keys, Rules, TimestampType, check};
-use crate::batch::samples::{self, Entry};
+use crate::batch::check::{BatchRules, KeyRule, TimestampType, check};
+use crate::batch::samples::{self, SampleRecord};
 
 const ALL: [CompressionType; 8] = [
     CompressionType::Uncompressed,
@@ -13,10 +13,10 @@ const ALL: [CompressionType; 8] = [
     CompressionType::Zstd(22),
 ];
 
-const RULES: Rules = Rules {
+const RULES: BatchRules = BatchRules {
     max_message_bytes: 1 << 20,
     segment_bytes: 1 << 30,
-    keys: Keys::Optional,
+    keys: KeyRule::Optional,
     timestamp_type: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: i64::MAX,
@@ -26,13 +26,16 @@ const RULES: Rules = Rules {
 
 /// Returns varied records that are larger than one block of any codec.
 fn payload() -> Vec<u8> {
-    let entry = |index: usize| Entry { value: Some(index.to_string().repeat(200).into_bytes()), ..Entry::default() };
+    let entry = |index: usize| SampleRecord {
+        value: Some(index.to_string().repeat(200).into_bytes()),
+        ..SampleRecord::default()
+    };
     samples::encode(&(0..300).map(entry).collect::<Vec<_>>())
 }
 
 /// Returns a transactional batch with a codec of `samples::compress`.
 fn batch(codec: i16) -> Vec<u8> {
-    let header = Header {
+    let header = BatchHeader {
         attributes: 0x10 | samples::attributes(codec),
         producer_id: 7,
         producer_epoch: 3,
@@ -43,7 +46,7 @@ fn batch(codec: i16) -> Vec<u8> {
 }
 
 fn decompressed(batch: &[u8]) -> Vec<u8> {
-    let header = Header::read(batch).unwrap();
+    let header = BatchHeader::read(batch).unwrap();
     let mut all = Vec::new();
     if header.codec() == 0 {
         return batch[HEADER_BYTES..].to_vec();
@@ -62,16 +65,17 @@ fn every_codec_into_every_other() {
         for compression in ALL {
             let name = format!("{codec} as {compression:?}");
             let sent = batch(codec);
-            let Recompressed::Batch(stored) = recompress(&sent, compression, 1 << 20, CodecBudget::MAX).unwrap() else {
+            let RecompressedBatch::Batch(stored) = recompress(&sent, compression, 1 << 20, CodecBudget::MAX).unwrap()
+            else {
                 panic!("{name}: too large")
             };
-            let (before, after) = (Header::read(&sent).unwrap(), Header::read(&stored).unwrap());
+            let (before, after) = (BatchHeader::read(&sent).unwrap(), BatchHeader::read(&stored).unwrap());
             let Some(wanted) = compression.instead_of(before.codec()) else {
                 assert_eq!(stored, sent, "{name}: it stays as it is");
                 continue;
             };
             let (batch_length, crc) = (i32::try_from(stored.len() - 12).unwrap(), checksum(&stored));
-            let expected = Header { attributes: 0x10 | wanted, batch_length, crc, ..before };
+            let expected = BatchHeader { attributes: 0x10 | wanted, batch_length, crc, ..before };
             assert_eq!(after, expected, "{name}");
             assert_eq!(decompressed(&stored), payload(), "{name}");
             assert_eq!(check(Some(&stored), &RULES, &mut { CodecBudget::MAX }), Ok(Some(after)), "{name}");
@@ -84,13 +88,14 @@ fn every_codec_into_every_other() {
 fn the_size_limit_is_enforced() {
     for compression in ALL {
         let sent = batch(if compression == CompressionType::Uncompressed { 4 } else { 0 });
-        let Recompressed::Batch(stored) = recompress(&sent, compression, 1 << 20, CodecBudget::MAX).unwrap() else {
+        let RecompressedBatch::Batch(stored) = recompress(&sent, compression, 1 << 20, CodecBudget::MAX).unwrap()
+        else {
             panic!()
         };
         let fits = recompress(&sent, compression, stored.len(), CodecBudget::MAX);
-        assert_eq!(fits, Ok(Recompressed::Batch(stored.clone())), "{compression:?}");
+        assert_eq!(fits, Ok(RecompressedBatch::Batch(stored.clone())), "{compression:?}");
         let larger = recompress(&sent, compression, stored.len() - 1, CodecBudget::MAX);
-        assert_eq!(larger, Ok(Recompressed::TooLarge), "{compression:?}");
+        assert_eq!(larger, Ok(RecompressedBatch::TooLarge), "{compression:?}");
     }
     let budget = CodecBudget { output_bytes: 1000, ..CodecBudget::MAX };
     assert_eq!(recompress(&batch(1), CompressionType::Snappy, 1 << 20, budget), Err(RecordsError::OverBudget));

@@ -1,12 +1,12 @@
 #![expect(clippy::arithmetic_side_effects, reason = "a test may count freely: an overflow fails it")]
 
 use super::*;
-use crate::batch::samples::{self, Entry};
+use crate::batch::samples::{self, SampleRecord};
 use crate::batch::{patch, stamp_log_append_time};
 
-fn sample() -> Vec<Entry> {
+fn sample() -> Vec<SampleRecord> {
     (0..500)
-        .map(|index| Entry {
+        .map(|index| SampleRecord {
             delta_ms: i64::from(index) * 3 - 100,
             key: (index % 3 != 0).then(|| vec![b'k'; usize::try_from(index).unwrap() % 7]),
             value: (index % 5 != 0).then(|| vec![b'v'; 300]),
@@ -17,7 +17,7 @@ fn sample() -> Vec<Entry> {
 
 fn compressed(codec: i16, payload: &[u8], count: i32) -> Vec<u8> {
     samples::assemble(
-        &Header { attributes: samples::attributes(codec), ..samples::header(count) },
+        &BatchHeader { attributes: samples::attributes(codec), ..samples::header(count) },
         &samples::compress(codec, payload),
     )
 }
@@ -26,14 +26,14 @@ fn compressed(codec: i16, payload: &[u8], count: i32) -> Vec<u8> {
 #[test]
 fn codecs() {
     let payload = samples::encode(&sample());
-    let wanted: Vec<Record> = sample()
+    let wanted: Vec<RecordMeta> = sample()
         .iter()
         .enumerate()
-        .map(|(index, entry)| Record {
+        .map(|(index, entry)| RecordMeta {
             offset_delta: i32::try_from(index).unwrap(),
             timestamp: 1_700_000_000_000 + entry.delta_ms,
-            key: entry.key.as_ref().map_or(Field::Null, |key| Field::Bytes(key.len())),
-            value: entry.value.as_ref().map_or(Field::Null, |value| Field::Bytes(value.len())),
+            key: entry.key.as_ref().map_or(FieldLength::Null, |key| FieldLength::Bytes(key.len())),
+            value: entry.value.as_ref().map_or(FieldLength::Null, |value| FieldLength::Bytes(value.len())),
         })
         .collect();
     for codec in 0..=5 {
@@ -41,7 +41,7 @@ fn codecs() {
         patch(&mut bytes, 77, 3);
         // Bytes after the batch are ignored.
         bytes.extend_from_slice(&[7; 100]);
-        let read: Vec<Record> = records(&bytes, CodecBudget::MAX).collect::<Result<_, _>>().unwrap();
+        let read: Vec<RecordMeta> = records(&bytes, CodecBudget::MAX).collect::<Result<_, _>>().unwrap();
         assert_eq!(read, wanted, "codec {codec}");
         bytes.truncate(bytes.len() - 100);
         stamp_log_append_time(&mut bytes, &[], 55);
@@ -56,8 +56,8 @@ fn codecs() {
 #[test]
 fn budgets() {
     const VALUE_BYTES: usize = 9 << 20;
-    let large = Entry { value: Some(vec![0; VALUE_BYTES]), ..Entry::default() };
-    let payload = samples::encode(&[Entry::default(), large]);
+    let large = SampleRecord { value: Some(vec![0; VALUE_BYTES]), ..SampleRecord::default() };
+    let payload = samples::encode(&[SampleRecord::default(), large]);
     let budget = |output_bytes, window_log| CodecBudget { output_bytes, window_log };
     for (name, codec, budget, is_enough) in [
         ("gzip", 1, budget(10 << 20, 10), true),
@@ -75,13 +75,13 @@ fn budgets() {
         ("zstd of level 22, a window too large", 22, budget(10 << 20, 26), false),
     ] {
         let bytes = compressed(codec, &payload, 2);
-        let value = |read: &Result<Record, RecordsError>| read.map(|record| record.value);
-        let wanted = if is_enough { Ok(Field::Bytes(VALUE_BYTES)) } else { Err(RecordsError::OverBudget) };
+        let value = |read: &Result<RecordMeta, RecordsError>| read.map(|record| record.value);
+        let wanted = if is_enough { Ok(FieldLength::Bytes(VALUE_BYTES)) } else { Err(RecordsError::OverBudget) };
         assert_eq!(records(&bytes, budget).last().as_ref().map(value), Some(wanted), "{name}");
     }
     // A block of snappy that claims four gigabytes.
     let oversized =
-        samples::assemble(&Header { attributes: 2, ..samples::header(1) }, &[0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0]);
+        samples::assemble(&BatchHeader { attributes: 2, ..samples::header(1) }, &[0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0]);
     assert_eq!(records(&oversized, CodecBudget::MAX).last(), Some(Err(RecordsError::Compression)));
 }
 
@@ -104,7 +104,8 @@ const BROKEN: &[(&str, i16, &[u8], RecordsError)] = &[
 
 #[test]
 fn broken() {
-    let batch = |codec, payload: &[u8]| samples::assemble(&Header { attributes: codec, ..samples::header(1) }, payload);
+    let batch =
+        |codec, payload: &[u8]| samples::assemble(&BatchHeader { attributes: codec, ..samples::header(1) }, payload);
     for (name, codec, payload, wanted) in BROKEN {
         assert_eq!(
             records(&batch(*codec, payload), CodecBudget::MAX).collect::<Vec<_>>(),

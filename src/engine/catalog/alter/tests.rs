@@ -15,7 +15,7 @@ fn alter(before: &[(&str, &str)], changes: &[Change<'_>]) -> Result<Vec<(String,
         .iter()
         .map(|(key, code, value)| {
             let op = AlterOp::from_code(*code, value.map(str::to_owned))?;
-            Ok(Alteration { key: (*key).to_owned(), op })
+            Ok(ConfigAlteration { key: (*key).to_owned(), op })
         })
         .collect();
     let after = changes.and_then(|changes| before.altered(&changes, &levels)).map_err(|r| r.refusal)?;

@@ -13,12 +13,12 @@ fn held() -> Catalog {
 
 fn keys(kind: i8, name: &str, changes: &[(&str, i8, Option<&str>)]) -> ChangeConfigs {
     let changes = changes.iter().map(|(key, op, value)| ((*key).to_owned(), *op, value.map(str::to_owned)));
-    ChangeConfigs { kind, name: name.to_owned(), change: Change::Keys(changes.collect()) }
+    ChangeConfigs { kind, name: name.to_owned(), change: ConfigChange::Keys(changes.collect()) }
 }
 
 fn all(kind: i8, name: &str, given: &[(&str, Option<&str>)]) -> ChangeConfigs {
     let given = given.iter().map(|(key, value)| ((*key).to_owned(), value.map(str::to_owned)));
-    ChangeConfigs { kind, name: name.to_owned(), change: Change::All(given.collect()) }
+    ChangeConfigs { kind, name: name.to_owned(), change: ConfigChange::All(given.collect()) }
 }
 
 /// Summarizes each result as "name: settings" for a changed topic, or "" for no change.

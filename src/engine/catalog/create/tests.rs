@@ -53,7 +53,7 @@ fn names() {
     check("M-211 exists", &spec("__consumer_offsets"), Err(Refusal::TopicAlreadyExists));
     check("M-211 reserved", &spec("__transaction_state"), Err(Refusal::InvalidRequest));
     let none = Catalog::default();
-    let by_client = CreateTopic { by: Creator::Client, ..CreateTopic::offsets() };
+    let by_client = CreateTopic { by: TopicCreator::Client, ..CreateTopic::offsets() };
     assert_eq!(
         none.check_create(&by_client, &defaults()).map_err(|r| r.refusal),
         Err(Refusal::InvalidRequest),
@@ -87,7 +87,7 @@ fn counts() {
          with one replica.",
         "M-224"
     );
-    let clamping = Defaults { replication: Replication::Clamp, ..defaults() };
+    let clamping = TopicDefaults { replication: ReplicationPolicy::Clamp, ..defaults() };
     assert_eq!(held().check_create(&sized("new", 2, 3), &clamping).map(|p| p.partitions), Ok(2), "M-230");
     assert!(held().check_create(&sized("new", 2, 0), &clamping).is_err(), "M-230");
 }
@@ -218,9 +218,9 @@ fn only_a_broker_that_drops_replicas_accepts_unknown_ones() {
         (&[1, -1], [false; 3]),
         (&[], [false; 3]),
     ] {
-        let modes = [Replication::Refuse, Replication::Clamp, Replication::Cluster];
+        let modes = [ReplicationPolicy::Refuse, ReplicationPolicy::Clamp, ReplicationPolicy::Cluster];
         for (replication, is_accepted) in modes.into_iter().zip(accepted) {
-            let defaults = Defaults { replication, ..defaults() };
+            let defaults = TopicDefaults { replication, ..defaults() };
             let expected = (!is_accepted).then_some(Refusal::InvalidReplicaAssignment);
             let new = CreateTopic { registered: Arc::clone(&registered), ..assigned(&[(0, brokers)]) };
             let refusal = held().check_create(&new, &defaults).err().map(|why| why.refusal);
@@ -301,8 +301,8 @@ fn deleting_follows_m_232() {
 fn a_volume_that_ignores_case_refuses_names_that_it_would_confuse() {
     let names = ["lower", "Mixed", "TWIN", "Twin", "Mixed-1"];
     let catalog = (1..).zip(names).fold(Catalog::default(), |all, (id, name)| all.with(topic(name, id, &[id.into()])));
-    for (case, refusal) in [(Case::Distinguished, None), (Case::Ignored, Some(Refusal::InvalidTopic))] {
-        let defaults = Defaults { case, ..defaults() };
+    for (case, refusal) in [(NameCase::Distinguished, None), (NameCase::Ignored, Some(Refusal::InvalidTopic))] {
+        let defaults = TopicDefaults { case, ..defaults() };
         let created =
             |catalog: &Catalog, name| catalog.check_create(&spec(name), &defaults).err().map(|why| why.refusal);
         for name in ["Lower", "mixed", "MIXED", "twin", "mixed-1", "Journal"] {

@@ -27,13 +27,16 @@ fn a_topic_becomes_what_is_declared() {
         (Some(1), &[("retention.ms", "6"), ("segment.ms", "9")], None, &["retention.ms", "segment.ms"], 3),
     ];
     for (partitions, configs, grown, set, differences) in table {
-        let declared =
-            catalog.declare(&[spec("t", *partitions, configs)], Declarations::NotStored, &BrokerLevels::default());
+        let declared = catalog.declare(
+            &[spec("t", *partitions, configs)],
+            DeclarationStorage::NotStored,
+            &BrokerLevels::default(),
+        );
         assert_eq!(declared.create, [], "{configs:?}");
         assert_eq!(declared.grow.first().map(|grow| grow.count), *grown, "{partitions:?}");
         let keys = declared.change.iter().flat_map(|change| match &change.change {
-            Change::Keys(keys) => keys.iter().map(|(key, ..)| key.as_str()).collect::<Vec<_>>(),
-            Change::All(_) => panic!("what is not declared stays"),
+            ConfigChange::Keys(keys) => keys.iter().map(|(key, ..)| key.as_str()).collect::<Vec<_>>(),
+            ConfigChange::All(_) => panic!("what is not declared stays"),
         });
         assert_eq!(keys.collect::<Vec<_>>(), *set, "{configs:?}");
         assert_eq!(declared.differences.len(), *differences, "{partitions:?} {configs:?}");
@@ -41,7 +44,7 @@ fn a_topic_becomes_what_is_declared() {
     }
     let new = spec("new", Some(3), &[("retention.ms", "5")]);
     assert_eq!(
-        catalog.declare(std::slice::from_ref(&new), Declarations::Stored, &BrokerLevels::default()),
+        catalog.declare(std::slice::from_ref(&new), DeclarationStorage::Stored, &BrokerLevels::default()),
         DeclarationPlan { create: vec![new], ..DeclarationPlan::default() }
     );
 }
@@ -63,10 +66,10 @@ fn a_config_is_applied_only_when_its_declaration_changes() {
         let catalog = Catalog::default().with(Topic { settings, declared: earlier, ..topic("t", 1, &[1]) });
         let plan = catalog.declare(
             &[spec("t", None, &retention(Some(declared)))],
-            Declarations::Stored,
+            DeclarationStorage::Stored,
             &BrokerLevels::default(),
         );
         assert_eq!(plan.change.len(), usize::from(is_applied), "{rule}");
-        assert_eq!(matches!(plan.differences[..], [Difference::KeptSetting { .. }]), !is_applied, "{rule}");
+        assert_eq!(matches!(plan.differences[..], [TopicDifference::KeptSetting { .. }]), !is_applied, "{rule}");
     }
 }

@@ -15,7 +15,7 @@ fn owned(keys: &[&str]) -> Vec<String> {
     keys.iter().map(|key| (*key).to_owned()).collect()
 }
 
-fn one(kind: ResourceKind, name: &str, key: &str, defaults: &Defaults) -> ConfigEntry {
+fn one(kind: ResourceKind, name: &str, key: &str, defaults: &TopicDefaults) -> ConfigEntry {
     let mut entries = held().describe(kind, name, Some(&owned(&[key])), defaults).unwrap();
     assert_eq!(entries.len(), 1, "A-304 {key}");
     entries.remove(0)
@@ -105,7 +105,7 @@ fn sources_name_the_level() {
         dynamic_default: level("log.retention.ms", "60000"),
         configured: level("log.retention.minutes", "2"),
     };
-    let defaults = Defaults { levels, ..defaults() };
+    let defaults = TopicDefaults { levels, ..defaults() };
     let age = one(ResourceKind::Topic, "t", "retention.ms", &defaults);
     assert_eq!((age.value.clone(), age.source), (text("60000"), ConfigSource::DynamicDefaultBroker), "A-306, A-308");
     let expected =
@@ -127,7 +127,7 @@ fn sources_name_the_level() {
 fn a_broker_reports_the_configs_that_tools_read() {
     let configured = [("listeners", "EXTERNAL://:9092"), ("auto.create.topics.enable", "false")];
     let configured = configured.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
-    let defaults = Defaults { levels: BrokerLevels { configured, ..BrokerLevels::default() }, ..defaults() };
+    let defaults = TopicDefaults { levels: BrokerLevels { configured, ..BrokerLevels::default() }, ..defaults() };
     let all = held().describe(ResourceKind::Broker, "1", None, &defaults).unwrap();
     assert!(all.is_sorted_by(|a, b| a.name < b.name), "A-341: each key once");
     let table = [

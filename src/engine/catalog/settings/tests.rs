@@ -34,7 +34,7 @@ fn the_table_is_sorted_and_its_defaults_are_valid() {
 #[test]
 fn defaults_follow_a_331() {
     let expected = LogSettings {
-        cleanup: Cleanup::Delete,
+        cleanup: CleanupPolicy::Delete,
         retention_ms: Some(604_800_000),
         retention_bytes: None,
         segment_bytes: 1_073_741_824,
@@ -62,9 +62,9 @@ fn overrides_take_effect() {
     type Change = fn(&mut LogSettings);
     let table: [(&str, &str, Change); 25] = [
         ("segment.jitter.ms", "5", |s| s.segment_jitter_ms = 5),
-        ("cleanup.policy", "compact", |s| s.cleanup = Cleanup::Compact),
-        ("cleanup.policy", " delete , compact ", |s| s.cleanup = Cleanup::CompactAndDelete),
-        ("cleanup.policy", "", |s| s.cleanup = Cleanup::Never),
+        ("cleanup.policy", "compact", |s| s.cleanup = CleanupPolicy::Compact),
+        ("cleanup.policy", " delete , compact ", |s| s.cleanup = CleanupPolicy::CompactAndDelete),
+        ("cleanup.policy", "", |s| s.cleanup = CleanupPolicy::Never),
         ("retention.ms", "-1", |s| s.retention_ms = None),
         ("retention.ms", " 5 ", |s| s.retention_ms = Some(5)),
         ("retention.bytes", "7", |s| s.retention_bytes = Some(7)),

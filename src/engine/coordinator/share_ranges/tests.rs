@@ -1,7 +1,7 @@
 use super::*;
 use crate::catalog::{TopicPlan, TopicSettings};
 use crate::coordinator::share_fetches::{SessionRequest, ShareEffects, ShareTurn};
-use crate::group::share::{Allowance, Offer, SessionEpoch};
+use crate::group::share::{AcquireAllowance, SessionEpoch, ShareOffer};
 use crate::{Now, PartitionId, TopicId};
 
 /// Acquires up to 2,000 records in each partition, with a marker after each, and returns how many each partition gave.
@@ -20,10 +20,12 @@ fn acquire(state: &mut CoordinatorState, group: &str, parts: &[PartitionId]) -> 
         acks: Vec::new(),
     };
     let ticket = state.share_request(&open, &mut turn).unwrap().ticket;
-    let offer =
-        Offer { covered: 0..4_000, batches: (0..4_000).step_by(2).map(|at: i64| at..at.saturating_add(1)).collect() };
+    let offer = ShareOffer {
+        covered: 0..4_000,
+        batches: (0..4_000).step_by(2).map(|at: i64| at..at.saturating_add(1)).collect(),
+    };
     let offers: Vec<_> = parts.iter().map(|part| (*part, offer.clone())).collect();
-    let acquired = state.acquire(&ticket, &offers, Allowance::of(i32::MAX, true), &mut turn);
+    let acquired = state.acquire(&ticket, &offers, AcquireAllowance::of(i32::MAX, true), &mut turn);
     state.commit();
     acquired.iter().map(Vec::len).collect()
 }

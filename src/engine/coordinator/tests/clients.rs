@@ -20,12 +20,12 @@ fn a_client_is_stored_with_the_next_commit_that_is_made_anyway() {
     bench.coordinator.record_client(&id, &a, now(1));
     assert!(bench.coordinator.rows().is_empty(), "no commit is made for it");
     bench.coordinator.commit();
-    let parts = Addition::of_parts([P]);
+    let parts = TxnAddition::of_parts([P]);
     bench.coordinator.add_to_txn(TxnClaim { id: &id, producer: owner }, &parts, now(2)).unwrap();
     bench.coordinator.record_client(&id, &a, now(2));
     assert_eq!(stored(&bench), 1, "the first partition's commit takes it along");
     bench.coordinator.commit();
-    bench.coordinator.add_to_txn(TxnClaim { id: &id, producer: owner }, &Addition::of_parts([Q]), now(3)).unwrap();
+    bench.coordinator.add_to_txn(TxnClaim { id: &id, producer: owner }, &TxnAddition::of_parts([Q]), now(3)).unwrap();
     bench.coordinator.record_client(&id, &a, now(3));
     assert_eq!(stored(&bench), 0, "nothing is new but the time");
     bench.coordinator.discard();

@@ -4,7 +4,7 @@ use super::*;
 use crate::Refusal;
 use crate::coordinator::offsets::StoredOffset;
 use crate::coordinator::rows::{RowKey, RowValue};
-use crate::txn::end::Resolution;
+use crate::txn::end::TxnResolution;
 
 #[test]
 fn staged_offsets_become_visible_with_the_markers() {
@@ -186,7 +186,7 @@ fn a_decision_is_stored_in_one_commit() {
         .decide(
             &"a".into(),
             number,
-            Resolution::classic(Outcome::Commit, EndCause::Client),
+            TxnResolution::classic(Outcome::Commit, EndCause::Client),
             &|part| *sealed.get(&part)?,
             now(1),
         )

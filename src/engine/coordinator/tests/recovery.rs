@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use super::*;
 use crate::coordinator::offsets::StoredOffset;
-use crate::coordinator::recover::Reconciled;
+use crate::coordinator::recover::ReconciledTxn;
 use crate::coordinator::rows::RowKey;
 use crate::txn::end::{PendingMarker, PendingMarkers};
-use crate::txn::{Ongoing, StagedOffset, Txn, TxnState};
+use crate::txn::{OngoingTxn, StagedOffset, TxnMetadata, TxnState};
 
-fn txn(id: i64, epoch: i16, state: TxnState) -> Txn {
+fn txn(id: i64, epoch: i16, state: TxnState) -> TxnMetadata {
     let producer = Producer { id, epoch };
-    Txn { producer, last_epoch: -1, previous_producer_id: -1, timeout_ms: 500, state, updated_wall_ms: 0 }
+    TxnMetadata { producer, last_epoch: -1, previous_producer_id: -1, timeout_ms: 500, state, updated_wall_ms: 0 }
 }
 
 fn open(number: u64, parts: &[PartitionId]) -> TxnState {
-    TxnState::Ongoing(Ongoing {
+    TxnState::Ongoing(OngoingTxn {
         number,
         parts: Arc::new(parts.iter().copied().collect()),
         groups: Arc::default(),
@@ -62,8 +62,8 @@ fn loaded() -> LoadedRows {
 #[test]
 fn rows_become_state() {
     let mut coordinator = CoordinatorState::load(loaded(), &settings(), now(1_000));
-    assert_eq!(coordinator.timer_deadline(&Timer::Txn("open".into())), Some(1_500), "timeouts restart");
-    assert_eq!(coordinator.timer_deadline(&Timer::Markers(80)), Some(1_000), "the marker is due now");
+    assert_eq!(coordinator.timer_deadline(&CoordinatorTimer::Txn("open".into())), Some(1_500), "timeouts restart");
+    assert_eq!(coordinator.timer_deadline(&CoordinatorTimer::Markers(80)), Some(1_000), "the marker is due now");
     assert!(coordinator.is_completing(&"prepared".into()) && !coordinator.is_completing(&"open".into()));
     let gone: Vec<RowKey> = coordinator.rows().changes().map(|(key, _)| key.clone()).collect();
     let pending = |id: &str| RowKey::Pending(id.into(), "g".into(), Q);
@@ -104,14 +104,14 @@ fn loading_counts_pending_offsets() {
 #[test]
 fn logs_are_compared_with_the_coordinator() {
     // Each row has the producer id, epoch and partition of a transaction that is open in a log.
-    let table: &[(&str, (i64, i16), PartitionId, Reconciled)] = &[
-        ("known", (2, 4), P, Reconciled::Known),
-        ("registration of a partition lost", (2, 4), Q, Reconciled::Reopened),
-        ("registration lost", (1, 4), P, Reconciled::Reopened),
-        ("next transaction of a decided id", (3, 0), P, Reconciled::Reopened),
-        ("lower epoch", (2, 3), P, Reconciled::Orphan { marker: Producer { id: 2, epoch: 4 } }),
-        ("higher epoch", (2, 6), P, Reconciled::Orphan { marker: Producer { id: 2, epoch: 6 } }),
-        ("no row", (99, 6), P, Reconciled::Orphan { marker: Producer { id: 99, epoch: 7 } }),
+    let table: &[(&str, (i64, i16), PartitionId, ReconciledTxn)] = &[
+        ("known", (2, 4), P, ReconciledTxn::Known),
+        ("registration of a partition lost", (2, 4), Q, ReconciledTxn::Reopened),
+        ("registration lost", (1, 4), P, ReconciledTxn::Reopened),
+        ("next transaction of a decided id", (3, 0), P, ReconciledTxn::Reopened),
+        ("lower epoch", (2, 3), P, ReconciledTxn::Orphan { marker: Producer { id: 2, epoch: 4 } }),
+        ("higher epoch", (2, 6), P, ReconciledTxn::Orphan { marker: Producer { id: 2, epoch: 6 } }),
+        ("no row", (99, 6), P, ReconciledTxn::Orphan { marker: Producer { id: 99, epoch: 7 } }),
     ];
     for (case, (id, epoch), part, wanted) in table {
         let mut coordinator = CoordinatorState::load(loaded(), &settings(), now(0));
@@ -121,9 +121,13 @@ fn logs_are_compared_with_the_coordinator() {
         let listed = coordinator
             .open_transactions()
             .any(|(_, txn, ongoing)| txn.producer == producer && ongoing.parts.contains(part));
-        assert_eq!(listed, !matches!(wanted, Reconciled::Orphan { .. }), "{case}");
-        if *wanted == Reconciled::Reopened {
-            assert_eq!(coordinator.reconcile(producer, *part, now(7)), Reconciled::Known, "{case}: twice does no harm");
+        assert_eq!(listed, !matches!(wanted, ReconciledTxn::Orphan { .. }), "{case}");
+        if *wanted == ReconciledTxn::Reopened {
+            assert_eq!(
+                coordinator.reconcile(producer, *part, now(7)),
+                ReconciledTxn::Known,
+                "{case}: twice does no harm"
+            );
         }
     }
 }
@@ -132,12 +136,12 @@ fn logs_are_compared_with_the_coordinator() {
 fn one_transaction_found_in_two_partitions_is_one() {
     let mut coordinator = CoordinatorState::load(loaded(), &settings(), now(0));
     let producer = Producer { id: 1, epoch: 4 };
-    assert_eq!(coordinator.reconcile(producer, P, now(7)), Reconciled::Reopened);
-    assert_eq!(coordinator.reconcile(producer, Q, now(7)), Reconciled::Reopened);
+    assert_eq!(coordinator.reconcile(producer, P, now(7)), ReconciledTxn::Reopened);
+    assert_eq!(coordinator.reconcile(producer, Q, now(7)), ReconciledTxn::Reopened);
     coordinator.commit();
     let (_, _, ongoing) = coordinator.open_transactions().find(|(_, txn, _)| txn.producer == producer).unwrap();
     assert_eq!(ongoing.parts.len(), 2);
-    assert_eq!(coordinator.timer_deadline(&Timer::Txn("empty".into())), Some(507));
+    assert_eq!(coordinator.timer_deadline(&CoordinatorTimer::Txn("empty".into())), Some(507));
 }
 
 #[test]
@@ -146,7 +150,7 @@ fn the_first_add_flags_a_partition_as_transactional() {
     let a = bench.init("a");
     let id = TransactionalId::from("a");
     let claimed = TxnClaim { id: &id, producer: a };
-    let parts = Addition::of_parts([P]);
+    let parts = TxnAddition::of_parts([P]);
     let first = bench.coordinator.add_to_txn(claimed, &parts, now(0)).unwrap();
     assert!(first.first_ever == [P] && bench.coordinator.rows().changes().any(|(key, _)| *key == RowKey::Part(P)));
     bench.coordinator.commit();

@@ -6,9 +6,9 @@ use bytes::Bytes;
 
 use super::super::recover::LoadedRows;
 use super::super::rows::{PartitionRow, RowKey};
-use super::super::share_fetches::{Begun, SessionRequest, ShareEffects, ShareTurn};
+use super::super::share_fetches::{BegunShareFetch, SessionRequest, ShareEffects, ShareTurn};
 use super::super::{CoordinatorLimits, CoordinatorState};
-use crate::group::share::{AckBatch, Allowance, Offer, SessionEpoch, WindowRow};
+use crate::group::share::{AckBatch, AcquireAllowance, SessionEpoch, ShareOffer, WindowRow};
 use crate::group::{GroupConfig, GroupRow, RowState};
 use crate::{Now, PartitionId, Refusal, TopicId};
 
@@ -42,7 +42,7 @@ fn loaded(windows: impl IntoIterator<Item = (crate::GroupId, PartitionId)>) -> C
     CoordinatorState::load(rows, &BROKER, Now::default()).with_limits(limits)
 }
 
-fn request(state: &mut CoordinatorState, id: u64, epoch: i32, codes: &[u8]) -> Result<Begun, Refusal> {
+fn request(state: &mut CoordinatorState, id: u64, epoch: i32, codes: &[u8]) -> Result<BegunShareFetch, Refusal> {
     let batch = AckBatch { first: 0, last: 1_999, codes: Bytes::copy_from_slice(codes) };
     let request = SessionRequest {
         key: SessionKey { group: id.to_string().into(), member: "m".into() },
@@ -77,11 +77,11 @@ fn sessions_are_limited_and_a_closed_connection_makes_room() {
 #[test]
 fn fragments_are_limited_and_acknowledging_in_order_still_works() {
     let mut state = loaded((0..17).map(|id| (id.to_string().into(), PART)));
-    let offers = [(PART, Offer { covered: 0..2_000, batches: vec![0..1_000, 1_000..2_000] })];
+    let offers = [(PART, ShareOffer { covered: 0..2_000, batches: vec![0..1_000, 1_000..2_000] })];
     let release_and_accept = [2, 1].repeat(1_000);
     for id in 0..17 {
         let ticket = request(&mut state, id, 0, &[]).unwrap().ticket;
-        state.acquire(&ticket, &offers, Allowance::of(2_000, true), &mut turn());
+        state.acquire(&ticket, &offers, AcquireAllowance::of(2_000, true), &mut turn());
         let expected = if id < 16 { Ok(()) } else { Err(Refusal::KafkaStorageError) };
         assert_eq!(request(&mut state, id, 1, &release_and_accept).unwrap().acks, [expected], "group {id}");
     }

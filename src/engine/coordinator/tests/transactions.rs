@@ -5,7 +5,7 @@ use crate::Refusal;
 use crate::coordinator::describe::{KafkaTxnState, TxnFilter};
 use crate::coordinator::rows::{RowKey, RowValue};
 use crate::partition::TxnProtocol;
-use crate::txn::end::Resolution;
+use crate::txn::end::TxnResolution;
 
 #[test]
 fn producer_ids_are_reserved_on_disk_before_they_are_handed_out() {
@@ -56,7 +56,7 @@ fn requests_are_refused_while_markers_are_pending() {
     let stranger = Producer { id: 77, epoch: 9 };
     for producer in [a, stranger] {
         let claimed = TxnClaim { id: &id, producer };
-        let add = bench.coordinator.add_to_txn(claimed, &Addition::Group("g".into()), now(1));
+        let add = bench.coordinator.add_to_txn(claimed, &TxnAddition::Group("g".into()), now(1));
         assert_eq!(add, Err(Refusal::ConcurrentTransactions), "T-020, T-212 row 4");
         let init =
             bench.coordinator.init_producer(&id, InitRequest { timeout_ms: 1, expected: Some(producer) }, now(1));
@@ -69,7 +69,7 @@ fn requests_are_refused_while_markers_are_pending() {
     assert_eq!(bench.coordinator.may_stage(claimed, &"g".into()), Err(Refusal::ConcurrentTransactions), "T-243");
     assert_eq!(bench.coordinator.may_stage(foreign, &"g".into()), Err(Refusal::InvalidProducerIdMapping), "T-243");
     bench.complete(decision_id);
-    assert!(bench.coordinator.add_to_txn(claimed, &Addition::Group("g".into()), now(1)).is_ok());
+    assert!(bench.coordinator.add_to_txn(claimed, &TxnAddition::Group("g".into()), now(1)).is_ok());
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn only_sealed_partitions_get_a_pending_marker() {
             .decide(
                 &"a".into(),
                 number,
-                Resolution::classic(Outcome::Commit, EndCause::Client),
+                TxnResolution::classic(Outcome::Commit, EndCause::Client),
                 &|part| *sealed.get(&part)?,
                 now(1)
             )
@@ -161,7 +161,7 @@ fn deadlines_follow_the_state() {
     assert_eq!(bench.coordinator.deadline_mono_ms(), None);
     bench.ms = 50;
     let number = bench.add("a", a, &[P], &[]);
-    let timer = Timer::Txn("a".into());
+    let timer = CoordinatorTimer::Txn("a".into());
     assert_eq!(bench.coordinator.timer_deadline(&timer), Some(1_050), "T-601");
     bench.ms = 60;
     bench.add("a", a, &[Q], &[]);
@@ -170,7 +170,7 @@ fn deadlines_follow_the_state() {
     assert_eq!(bench.coordinator.due(1_050), std::slice::from_ref(&timer));
     let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
     assert_eq!(bench.coordinator.timer_deadline(&timer), None);
-    assert_eq!(bench.coordinator.timer_deadline(&Timer::Markers(decision_id)), Some(60));
+    assert_eq!(bench.coordinator.timer_deadline(&CoordinatorTimer::Markers(decision_id)), Some(60));
     for part in [P, Q] {
         bench.coordinator.set_marker_state(decision_id, part, MarkerState::Requested { tries: 0 });
     }
@@ -228,7 +228,7 @@ fn a_discarded_step_leaves_nothing() {
         }),
         ("fresh", |bench, _, _| assert!(bench.coordinator.allocate_producer_id() > 0)),
         ("add", |bench, a, _| {
-            let parts = Addition::of_parts([Q, PartitionId(2)]);
+            let parts = TxnAddition::of_parts([Q, PartitionId(2)]);
             bench.coordinator.add_to_txn(TxnClaim { id: &"a".into(), producer: a }, &parts, now(2)).unwrap();
         }),
         ("stage", |bench, a, _| {
@@ -240,12 +240,12 @@ fn a_discarded_step_leaves_nothing() {
         }),
         ("decide", |bench, _, number| {
             let sealed = SortedMap::from([(P, Some(3))]);
-            let how = Resolution::classic(Outcome::Commit, EndCause::Client);
+            let how = TxnResolution::classic(Outcome::Commit, EndCause::Client);
             bench.coordinator.decide(&"a".into(), number, how, &|part| *sealed.get(&part)?, now(2)).unwrap();
         }),
         ("abort", |bench, _, number| {
             let sealed = SortedMap::from([(P, Some(3))]);
-            let how = Resolution::classic(Outcome::Abort, EndCause::Timeout);
+            let how = TxnResolution::classic(Outcome::Abort, EndCause::Timeout);
             bench.coordinator.decide(&"a".into(), number, how, &|part| *sealed.get(&part)?, now(2)).unwrap();
         }),
         ("delete", |bench, _, _| {
@@ -314,14 +314,14 @@ fn find_filters_and_lists_the_oldest_first() {
 #[test]
 fn an_end_at_the_last_epoch_allocates_a_producer_id() {
     use crate::txn::end::EndCheck;
-    use crate::txn::{Addition, LAST_EPOCH, Txn};
+    use crate::txn::{LAST_EPOCH, TxnAddition, TxnMetadata};
     let (mut bench, id, protocol) = (Bench::new(), "a".into(), TxnProtocol::EpochPerTransaction);
     let last = Producer { epoch: LAST_EPOCH, ..bench.init("a") };
     let state = &mut bench.coordinator;
-    state.put_txn(&id, Txn { producer: last, ..state.txn(&id).unwrap().clone() });
+    state.put_txn(&id, TxnMetadata { producer: last, ..state.txn(&id).unwrap().clone() });
     let claimed = TxnClaim { id: &id, producer: last };
-    let number = state.add_to_txn(claimed, &Addition::of_parts([P]), now(1)).unwrap().number;
-    let resolution = Resolution { outcome: Outcome::Commit, cause: EndCause::Client, protocol };
+    let number = state.add_to_txn(claimed, &TxnAddition::of_parts([P]), now(1)).unwrap().number;
+    let resolution = TxnResolution { outcome: Outcome::Commit, cause: EndCause::Client, protocol };
     let decision = state.decide(&id, number, resolution, &|part| (part == P).then_some(10), now(1)).unwrap().unwrap();
     assert_eq!(state.pending_markers.get(&decision).unwrap().marker, Producer { epoch: i16::MAX, ..last });
     let next = state.txn(&id).unwrap().producer;

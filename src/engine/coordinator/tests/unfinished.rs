@@ -1,7 +1,7 @@
 //! How long, and within how much memory, timed-out transactions are kept.
 
 use super::*;
-use crate::txn::lost::{AbortedBy, NoReplay, Stage, TxnRecords, replay_id};
+use crate::txn::lost::{AbortedBy, LostStage, NoReplay, TxnRecords, replay_id};
 
 type GroupOffset = (&'static str, PartitionId, Offset);
 
@@ -29,7 +29,7 @@ impl Bench {
         self.coordinator.keep_unfinished(
             &id.into(),
             &before,
-            Stage::Aborted(AbortedBy::Timeout),
+            LostStage::Aborted(AbortedBy::Timeout),
             &records,
             now(self.ms),
         );
@@ -128,7 +128,7 @@ fn a_dismissal_and_a_replay_exclude_each_other() {
         let id = replay_id(number);
         let producer = bench.init(id.as_str());
         let add = |bench: &mut Bench| {
-            bench.coordinator.add_to_txn(TxnClaim { id: &id, producer }, &Addition::of_parts([P]), now(0)).map(drop)
+            bench.coordinator.add_to_txn(TxnClaim { id: &id, producer }, &TxnAddition::of_parts([P]), now(0)).map(drop)
         };
         if has_begun {
             assert_eq!(add(&mut bench), Ok(()));

@@ -13,7 +13,7 @@ use crate::{PartitionId, SortedMap, SortedSet};
 const BALANCING_BUDGET: usize = 2_000_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Assignor {
+pub enum ConsumerAssignor {
     /// Evens out the members' numbers of partitions, and moves as few as it can.
     #[default]
     Uniform,
@@ -21,7 +21,7 @@ pub enum Assignor {
     Range,
 }
 
-impl Assignor {
+impl ConsumerAssignor {
     pub fn named(name: &str) -> Option<Self> {
         [Self::Uniform, Self::Range].into_iter().find(|assignor| assignor.name() == name)
     }

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::embedded::{self, EmbeddedSubscription};
-use super::member::{ConsumerMember, MemberProtocol, Subscribed, Subscriber, by_topic};
+use super::member::{ConsumerMember, MemberProtocol, Subscribed, TopicSubscriber, by_topic};
 use super::{ConsumerGroup, Draft};
 use crate::catalog::Catalog;
-use crate::group::epochs::{EpochStep, Kind, Owed, StepContext, after};
+use crate::group::epochs::{EpochStep, GroupProtocolKind, Owed, StepContext, after};
 use crate::group::join::check_session;
 use crate::group::{CONSUMER, GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, SyncReply, SyncRequest};
 use crate::{MemberClaim, MemberId, Refusal, ReplyTo, SortedSet};
@@ -125,7 +125,7 @@ impl Draft<'_> {
             client_host: join.client_host.clone(),
             session_timeout_ms: join.session_timeout_ms,
             rebalance_timeout_ms: join.rebalance_timeout_ms.max(0),
-            own: Subscriber {
+            own: TopicSubscriber {
                 protocol: MemberProtocol::Classic { protocols: join.protocols.clone() },
                 subscribed: Arc::new(Subscribed { names, ..Subscribed::default() }),
             },

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::member::{ConsumerMember, by_topic};
-use super::{Assignor, ConsumerGroup, ConsumerPolicy, TopicParts};
+use super::{ConsumerAssignor, ConsumerGroup, ConsumerPolicy, TopicParts};
 use crate::catalog::Catalog;
 use crate::group::{CONSUMER, GroupDescription, GroupType, MemberDescription};
 use crate::{InstanceId, MemberId, TopicName};
@@ -15,7 +15,7 @@ pub struct ConsumerDescription {
     pub state: &'static str,
     /// The group epoch, which is also the epoch of the targets.
     pub epoch: i32,
-    pub assignor: Assignor,
+    pub assignor: ConsumerAssignor,
     pub members: Vec<ConsumerMemberDescription>,
 }
 

@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use super::{MAX_NAMES, TopicParts};
 use crate::catalog::Catalog;
-use crate::fields::Reader;
+use crate::fields::RowReader;
 use crate::{PartitionId, SortedSet, TopicName};
 
 /// The newest version of both formats.
@@ -23,7 +23,7 @@ pub(super) struct EmbeddedSubscription {
 
 /// Parses the metadata of a member's first protocol. Some clients end it before the fields that its version has.
 pub(super) fn subscription(protocols: &[(String, Bytes)], catalog: &Catalog) -> Option<EmbeddedSubscription> {
-    let mut reader = Reader::new(&protocols.first()?.1);
+    let mut reader = RowReader::new(&protocols.first()?.1);
     let version = reader.i16().filter(|version| *version >= 0)?;
     let count = reader.count().filter(|count| *count <= MAX_NAMES)?;
     let names = (0..count).map(|_| reader.short_text().map(TopicName::from)).collect::<Option<_>>()?;
@@ -44,7 +44,7 @@ pub(super) fn assignment(
     if bytes.is_empty() {
         return Some(SortedSet::new());
     }
-    let mut reader = Reader::new(bytes);
+    let mut reader = RowReader::new(bytes);
     reader.i16()?;
     let parts = parts(&mut reader, catalog)?;
     let needs_no_data = protocols.iter().all(|(name, _)| name == COOPERATIVE_STICKY);
@@ -53,7 +53,8 @@ pub(super) fn assignment(
 
 /// Encodes an assignment in the version of the member's own metadata.
 pub(in crate::group) fn encode_assignment(topics: &[TopicParts], protocols: &[(String, Bytes)]) -> Bytes {
-    let version = protocols.first().and_then(|(_, metadata)| Reader::new(metadata).i16()).unwrap_or(0).clamp(0, NEWEST);
+    let version =
+        protocols.first().and_then(|(_, metadata)| RowReader::new(metadata).i16()).unwrap_or(0).clamp(0, NEWEST);
     let count = |count: usize| i32::try_from(count).unwrap_or(i32::MAX).to_be_bytes();
     let mut out = version.to_be_bytes().to_vec();
     out.extend(count(topics.len()));
@@ -70,7 +71,7 @@ pub(in crate::group) fn encode_assignment(topics: &[TopicParts], protocols: &[(S
 }
 
 /// Null and absent user data count as empty.
-fn user_data<'a>(reader: &mut Reader<'a>) -> Option<&'a [u8]> {
+fn user_data<'a>(reader: &mut RowReader<'a>) -> Option<&'a [u8]> {
     if reader.is_empty() {
         return Some(&[]);
     }
@@ -79,7 +80,7 @@ fn user_data<'a>(reader: &mut Reader<'a>) -> Option<&'a [u8]> {
 }
 
 /// Reads topics with their partition numbers, and leaves out those that do not exist.
-fn parts(reader: &mut Reader<'_>, catalog: &Catalog) -> Option<SortedSet<PartitionId>> {
+fn parts(reader: &mut RowReader<'_>, catalog: &Catalog) -> Option<SortedSet<PartitionId>> {
     let mut parts = SortedSet::new();
     for _ in 0..reader.count()? {
         let topic = catalog.topic(reader.short_text()?);

@@ -2,17 +2,19 @@
 
 use std::sync::Arc;
 
-use super::member::{ConsumerMember, MemberProtocol, Subscribed, Subscriber, by_topic};
-use super::{Assignor, ConsumerGroup, ConsumerPolicy, Draft, MAX_NAMES, TopicParts};
+use super::member::{ConsumerMember, MemberProtocol, Subscribed, TopicSubscriber, by_topic};
+use super::{ConsumerAssignor, ConsumerGroup, ConsumerPolicy, Draft, MAX_NAMES, TopicParts};
 use crate::catalog::Catalog;
-use crate::group::epochs::{AWAY, EpochStep, HeartbeatError, JOIN, Kind, LEAVE, Sender, StepContext};
+use crate::group::epochs::{
+    AWAY, EpochStep, GroupProtocolKind, HeartbeatError, HeartbeatSender, JOIN, LEAVE, StepContext,
+};
 use crate::group::{AnyGroup, GroupConfig};
 use crate::{MemberId, PartitionId, Refusal, SortedMap, SortedSet, TopicId, TopicName};
 
 /// A field that is `None` has not changed since the member's last heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeartbeatRequest {
-    pub sender: Sender,
+    pub sender: HeartbeatSender,
     pub names: Option<SortedSet<TopicName>>,
     /// An empty pattern ends the subscription by pattern.
     pub pattern: Option<Arc<str>>,
@@ -65,7 +67,11 @@ impl HeartbeatRequest {
             (joins && self.names.is_none() && self.pattern.is_none(), "A join needs topic names or a pattern."),
             (self.names.as_ref().is_some_and(|names| names.len() > MAX_NAMES), "There are too many topic names."),
         ])?;
-        if self.assignor.as_deref().is_some_and(|name| !Assignor::named(name).is_some_and(|it| policy.offers(it))) {
+        if self
+            .assignor
+            .as_deref()
+            .is_some_and(|name| !ConsumerAssignor::named(name).is_some_and(|it| policy.offers(it)))
+        {
             let offered = if policy.has_no_other_assignor { policy.assignor.name() } else { "uniform and range" };
             return Err(HeartbeatError::new(Refusal::UnsupportedAssignor, format!("The assignors are {offered}.")));
         }
@@ -111,11 +117,11 @@ impl ConsumerGroup {
 type Handled = Result<(HeartbeatOutcome, Option<EpochStep>), HeartbeatError>;
 
 impl Draft<'_> {
-    fn depart(mut self, sender: &Sender) -> Handled {
+    fn depart(mut self, sender: &HeartbeatSender) -> Handled {
         self.leave(sender)?;
         let reply =
             HeartbeatReply { member: sender.member.clone(), epoch: sender.epoch, interval_ms: 0, assignment: None };
-        Ok((HeartbeatOutcome::Answered(reply), Some(Subscriber::finish_removals(self))))
+        Ok((HeartbeatOutcome::Answered(reply), Some(TopicSubscriber::finish_removals(self))))
     }
 
     fn stay(mut self, request: &HeartbeatRequest, config: &GroupConfig) -> Handled {
@@ -205,7 +211,7 @@ impl Draft<'_> {
             };
             let entry = renewed.entry(Arc::as_ptr(&member.own.subscribed));
             if let Some(subscribed) = entry.or_insert_with(|| (*matched != fresh.topics).then(renew)) {
-                let own = Subscriber { subscribed: Arc::clone(subscribed), ..member.own.clone() };
+                let own = TopicSubscriber { subscribed: Arc::clone(subscribed), ..member.own.clone() };
                 self.group.put(ConsumerMember { own, ..ConsumerMember::clone(member) });
             }
         }
@@ -236,7 +242,7 @@ fn updated(
     config: &GroupConfig,
 ) -> ConsumerMember {
     let kept_vote = before.vote().filter(|_| request.sender.epoch != JOIN);
-    let assignor = request.assignor.as_deref().and_then(Assignor::named).or(kept_vote);
-    let own = Subscriber { protocol: MemberProtocol::Consumer { assignor }, subscribed };
+    let assignor = request.assignor.as_deref().and_then(ConsumerAssignor::named).or(kept_vote);
+    let own = TopicSubscriber { protocol: MemberProtocol::Consumer { assignor }, subscribed };
     request.sender.updated(before, own, config.consumer_session_timeout_ms)
 }

@@ -4,22 +4,22 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::Assignor;
+use super::ConsumerAssignor;
 use crate::catalog::Catalog;
-use crate::group::epochs::{EpochMember, Kind};
+use crate::group::epochs::{EpochMember, GroupProtocolKind};
 use crate::group::roster::{member_bytes, names_bytes};
 use crate::{InstanceId, PartitionId, SortedMap, SortedSet, TopicId, TopicName};
 
-pub(super) type ConsumerMember = EpochMember<Subscriber>;
+pub(super) type ConsumerMember = EpochMember<TopicSubscriber>;
 
 /// What a member has stated.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Subscriber {
+pub struct TopicSubscriber {
     pub(super) protocol: MemberProtocol,
     pub(super) subscribed: Arc<Subscribed>,
 }
 
-impl Default for Subscriber {
+impl Default for TopicSubscriber {
     fn default() -> Self {
         Self { protocol: MemberProtocol::Consumer { assignor: None }, subscribed: Arc::default() }
     }
@@ -27,7 +27,7 @@ impl Default for Subscriber {
 
 /// The last match of a member's pattern.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Match {
+pub struct PatternMatch {
     /// The revision of topics and ACLs that it was matched against.
     pub(super) revision: Option<u64>,
     /// The [viewer](super::HeartbeatRequest::viewer) of that match.
@@ -38,7 +38,7 @@ pub struct Match {
 pub(super) enum MemberProtocol {
     Consumer {
         /// The member's vote.
-        assignor: Option<Assignor>,
+        assignor: Option<ConsumerAssignor>,
     },
     Classic {
         /// The protocols of its JoinGroup, which it needs again when the group becomes classic.
@@ -80,7 +80,7 @@ impl ConsumerMember {
         own.max(2 << 10).next_power_of_two().saturating_add(names_bytes(&self.own.subscribed.names))
     }
 
-    pub(super) fn vote(&self) -> Option<Assignor> {
+    pub(super) fn vote(&self) -> Option<ConsumerAssignor> {
         match &self.own.protocol {
             MemberProtocol::Consumer { assignor } => *assignor,
             MemberProtocol::Classic { .. } => None,

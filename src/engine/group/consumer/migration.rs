@@ -4,17 +4,17 @@
 
 use std::sync::Arc;
 
-use super::member::{ConsumerMember, MemberProtocol, Subscribed, Subscriber};
-use super::{ConsumerGroup, ConsumerPolicy, Draft, Migration, embedded};
+use super::member::{ConsumerMember, MemberProtocol, Subscribed, TopicSubscriber};
+use super::{ConsumerGroup, ConsumerPolicy, Draft, ProtocolMigration, embedded};
 use crate::group::epochs::{FIRST_EPOCH, HeartbeatError, StepContext};
 use crate::group::roster::Members;
-use crate::group::{CONSUMER, Group, GroupConfig, RowState};
+use crate::group::{CONSUMER, ClassicGroup, GroupConfig, RowState};
 use crate::{PartitionId, Refusal, SortedSet};
 
 impl<'a> Draft<'a> {
     /// Converts a classic group. Its parked requests get REBALANCE_IN_PROGRESS, and its members then join again.
     pub(super) fn upgrading(
-        classic: &Group,
+        classic: &ClassicGroup,
         config: &GroupConfig,
         context: StepContext<'a>,
     ) -> Result<Self, HeartbeatError> {
@@ -26,7 +26,7 @@ impl<'a> Draft<'a> {
         if !classic.is_empty() && classic.protocol_type() != CONSUMER {
             return Err(refused("they are not consumers"));
         }
-        if !classic.is_empty() && !context.policy.allows(Migration::Upgrade) {
+        if !classic.is_empty() && !context.policy.allows(ProtocolMigration::Upgrade) {
             return Err(refused("groups.consumer_migration_policy forbids it"));
         }
         if classic.roster.len() > config.consumer_max_size() {
@@ -41,7 +41,7 @@ impl<'a> Draft<'a> {
 }
 
 /// Returns the members with the partitions that each may be consuming.
-fn converted(classic: &Group, context: StepContext<'_>) -> Option<Vec<ConsumerMember>> {
+fn converted(classic: &ClassicGroup, context: StepContext<'_>) -> Option<Vec<ConsumerMember>> {
     let epoch = classic.generation;
     let mut members = Vec::new();
     let mut claims = Vec::new();
@@ -58,7 +58,7 @@ fn converted(classic: &Group, context: StepContext<'_>) -> Option<Vec<ConsumerMe
             client_host: member.client_host.clone(),
             session_timeout_ms: member.session_timeout_ms,
             rebalance_timeout_ms: member.rebalance_timeout_ms,
-            own: Subscriber {
+            own: TopicSubscriber {
                 protocol: MemberProtocol::Classic { protocols: member.protocols.clone() },
                 subscribed: Arc::new(Subscribed { names: subscription.names, ..Subscribed::default() }),
             },
@@ -80,19 +80,19 @@ impl ConsumerGroup {
     /// Whether only classic members are left, and all have the group epoch. A classic group has one generation, so a
     /// member with an older epoch would be fenced and could not commit what it has processed.
     pub(super) fn can_downgrade(&self, policy: ConsumerPolicy) -> bool {
-        policy.allows(Migration::Downgrade)
+        policy.allows(ProtocolMigration::Downgrade)
             && !self.is_empty()
             && self.members.values().all(|member| member.is_classic() && member.epoch == self.epoch)
     }
 
     /// Returns the classic group that this one becomes, if it can. That group begins with a rebalance.
-    pub(super) fn downgraded(&self, context: StepContext<'_>) -> Option<Group> {
+    pub(super) fn downgraded(&self, context: StepContext<'_>) -> Option<ClassicGroup> {
         let leader = self.members.keys().next().filter(|_| self.can_downgrade(context.policy))?.clone();
         let classic = |(order, member): (u64, &Arc<ConsumerMember>)| {
             (member.id.clone(), Arc::new(member.to_classic(order, member.embedded_assignment(context.catalog))))
         };
         let members: Members = (0..).zip(self.members.values()).map(classic).collect();
         let state = RowState::Stable { leader, protocol: Arc::from(""), members: Arc::new(members) };
-        Some(Group::restored(self.classic_row(state), context.now))
+        Some(ClassicGroup::restored(self.classic_row(state), context.now))
     }
 }

@@ -21,16 +21,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::AnyGroup;
-use super::epochs::{self, EpochGroup, EpochStep, Kind};
+use super::epochs::{self, EpochGroup, EpochStep, GroupProtocolKind};
 use crate::{Now, PartitionId, SortedSet};
 
-pub use assignors::Assignor;
+pub use assignors::ConsumerAssignor;
 pub use describe::{ConsumerDescription, ConsumerMemberDescription};
 pub(super) use embedded::encode_assignment;
 pub use heartbeat::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics};
 pub(super) use member::by_topic;
-pub use member::{Match, Subscriber, TopicParts};
-pub use pattern::Pattern;
+pub use member::{PatternMatch, TopicParts, TopicSubscriber};
+pub use pattern::TopicPattern;
 pub use rows::MemberRow;
 pub(super) use rows::wrapped;
 
@@ -39,7 +39,7 @@ use member::{ConsumerMember, MemberProtocol, Subscribed};
 /// The most topics that a member may name. The coordinator looks all of them up for each assignment.
 pub(super) const MAX_NAMES: usize = 10_000;
 
-/// A group of the consumer protocol. Its own methods, and those of its `Draft`, are grouped by job:
+/// A group of the consumer protocol. Its own methods, and those of its `GroupDraft`, are grouped by job:
 ///
 /// - `heartbeat.rs`: ConsumerGroupHeartbeat, with which a member joins, subscribes and leaves.
 /// - `reconcile.rs`: new targets from `assignors.rs`, and which partitions are free.
@@ -47,21 +47,21 @@ pub(super) const MAX_NAMES: usize = 10_000;
 /// - `classic_members.rs`: JoinGroup, SyncGroup, Heartbeat and LeaveGroup in such a group.
 /// - `migration.rs`: the conversion from and to a classic group.
 /// - `describe.rs` and `rows.rs`: the views for operators, and the stored format.
-pub type ConsumerGroup = EpochGroup<Subscriber>;
-type Draft<'a> = epochs::Draft<'a, Subscriber>;
+pub type ConsumerGroup = EpochGroup<TopicSubscriber>;
+type Draft<'a> = epochs::GroupDraft<'a, TopicSubscriber>;
 
 /// What the broker's settings allow all groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ConsumerPolicy {
     /// It is used unless more members ask for another.
-    pub assignor: Assignor,
+    pub assignor: ConsumerAssignor,
     pub has_no_other_assignor: bool,
-    pub migration: Migration,
+    pub migration: ProtocolMigration,
 }
 
 /// Whether a group with members may change to the consumer protocol, and back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Migration {
+pub enum ProtocolMigration {
     #[default]
     Bidirectional,
     Upgrade,
@@ -70,19 +70,19 @@ pub enum Migration {
 }
 
 impl ConsumerPolicy {
-    fn offers(self, assignor: Assignor) -> bool {
+    fn offers(self, assignor: ConsumerAssignor) -> bool {
         assignor == self.assignor || !self.has_no_other_assignor
     }
 
-    fn allows(self, direction: Migration) -> bool {
-        [Migration::Bidirectional, direction].contains(&self.migration)
+    fn allows(self, direction: ProtocolMigration) -> bool {
+        [ProtocolMigration::Bidirectional, direction].contains(&self.migration)
     }
 }
 
-impl Kind for Subscriber {
+impl GroupProtocolKind for TopicSubscriber {
     type Item = PartitionId;
     type Common = ();
-    type Notes = Match;
+    type Notes = PatternMatch;
 
     fn stated_bytes(member: &ConsumerMember) -> usize {
         member.stated_bytes()

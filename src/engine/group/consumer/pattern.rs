@@ -13,9 +13,9 @@ const MAX_CAPTURING_GROUPS: usize = 128;
 
 /// A compiled pattern. It matches in linear time, whatever it looks like.
 #[derive(Debug)]
-pub struct Pattern(Regex);
+pub struct TopicPattern(Regex);
 
-impl Pattern {
+impl TopicPattern {
     /// Compiles a pattern in RE2's syntax, without Unicode classes and `\Q…\E`.
     pub fn compile(text: &str) -> Result<Self, HeartbeatError> {
         let invalid = |why: &dyn std::fmt::Display| {

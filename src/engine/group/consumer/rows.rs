@@ -11,10 +11,10 @@
 
 use std::sync::Arc;
 
-use super::member::{ConsumerMember, MemberProtocol, Subscribed, Subscriber};
-use super::{Assignor, ConsumerGroup};
+use super::member::{ConsumerMember, MemberProtocol, Subscribed, TopicSubscriber};
+use super::{ConsumerAssignor, ConsumerGroup};
 use crate::catalog::Catalog;
-use crate::fields::{Reader, Writer};
+use crate::fields::{RowReader, RowWriter};
 use crate::group::GroupRow;
 use crate::group::epochs::{Held, RowChanges};
 use crate::group::row::{protocols, put_protocols};
@@ -45,7 +45,7 @@ impl ConsumerGroup {
         let mut rows = Self::changed_members(before, after, encode);
         let epoch = after.map(Self::epoch);
         if before.map(Self::epoch) != epoch {
-            let head = |epoch: i32| Writer::versioned(VERSION).u8(HEAD).i32(epoch).finish();
+            let head = |epoch: i32| RowWriter::versioned(VERSION).u8(HEAD).i32(epoch).finish();
             rows.push((MemberId::from(""), epoch.map(head)));
         }
         rows
@@ -72,10 +72,10 @@ impl ConsumerGroup {
 }
 
 fn encode(member: &ConsumerMember) -> Vec<u8> {
-    let mut out = Writer::versioned(VERSION);
+    let mut out = RowWriter::versioned(VERSION);
     match &member.own.protocol {
         MemberProtocol::Consumer { assignor } => {
-            out.u8(CONSUMER_MEMBER).optional_text(assignor.map(Assignor::name));
+            out.u8(CONSUMER_MEMBER).optional_text(assignor.map(ConsumerAssignor::name));
         }
         MemberProtocol::Classic { protocols } => put_protocols(out.u8(CLASSIC_MEMBER), protocols),
     }
@@ -101,7 +101,7 @@ fn encode(member: &ConsumerMember) -> Vec<u8> {
 
 /// Stores the row of a streams group as the only protocol of a classic member. Earlier releases may have added an empty one.
 pub(in crate::group) fn wrapped(body: Vec<u8>) -> Vec<u8> {
-    let mut out = Writer::versioned(VERSION);
+    let mut out = RowWriter::versioned(VERSION);
     put_protocols(out.u8(CLASSIC_MEMBER), &[(String::new(), body.into())]);
     out.raw(&EMPTY_FIELDS).finish()
 }
@@ -109,12 +109,12 @@ pub(in crate::group) fn wrapped(body: Vec<u8>) -> Vec<u8> {
 impl MemberRow {
     /// Returns `None` if the bytes are damaged.
     pub fn decode(id: MemberId, bytes: &[u8]) -> Option<Self> {
-        let mut reader = Reader::new(bytes);
+        let mut reader = RowReader::new(bytes);
         let content = match (reader.u8()?, reader.u8()?, id.is_empty()) {
             (VERSION, HEAD, true) => Content::Head { epoch: reader.i32()? },
             (VERSION, CONSUMER_MEMBER, false) => {
                 let assignor = match reader.optional_text()? {
-                    Some(name) => Some(Assignor::named(name)?),
+                    Some(name) => Some(ConsumerAssignor::named(name)?),
                     None => None,
                 };
                 member(id, MemberProtocol::Consumer { assignor }, &mut reader)?
@@ -148,7 +148,7 @@ impl MemberRow {
     }
 }
 
-fn member(id: MemberId, protocol: MemberProtocol, reader: &mut Reader<'_>) -> Option<Content> {
+fn member(id: MemberId, protocol: MemberProtocol, reader: &mut RowReader<'_>) -> Option<Content> {
     Some(Content::Member(Box::new(ConsumerMember {
         id,
         instance: reader.optional_text()?.map(InstanceId::from),
@@ -157,7 +157,7 @@ fn member(id: MemberId, protocol: MemberProtocol, reader: &mut Reader<'_>) -> Op
         client_host: reader.text()?.to_owned(),
         session_timeout_ms: reader.i32()?,
         rebalance_timeout_ms: reader.i32()?,
-        own: Subscriber {
+        own: TopicSubscriber {
             protocol,
             subscribed: Arc::new(Subscribed {
                 names: (0..reader.count()?).map(|_| reader.text().map(TopicName::from)).collect::<Option<_>>()?,
@@ -173,6 +173,6 @@ fn member(id: MemberId, protocol: MemberProtocol, reader: &mut Reader<'_>) -> Op
     })))
 }
 
-fn held(reader: &mut Reader<'_>) -> Option<Held<PartitionId>> {
+fn held(reader: &mut RowReader<'_>) -> Option<Held<PartitionId>> {
     (0..reader.count()?).map(|_| Some((PartitionId(reader.i64()?), reader.i32()?))).collect()
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{AWAY, Draft, EpochGroup, EpochMember, EpochStep, Kind, StepContext};
-use crate::group::{Awaited, AwaitedMember, Deadlines, Departure, DepartureReason, MemberWait};
+use super::{AWAY, EpochGroup, EpochMember, EpochStep, GroupDraft, GroupProtocolKind, StepContext};
+use crate::group::{AwaitedMember, Deadlines, DepartureReason, GroupWait, MemberDeparture, MemberWait};
 use crate::shared_map::SharedMap;
 use crate::{MemberId, Now};
 
@@ -71,7 +71,7 @@ pub(in crate::group) fn after(now: Now, timeout_ms: i32) -> i64 {
     now.mono_ms.saturating_add(i64::from(timeout_ms))
 }
 
-impl<K: Kind> EpochGroup<K> {
+impl<K: GroupProtocolKind> EpochGroup<K> {
     /// Adds a member that was loaded or converted, and starts its timers (G-582).
     pub(in crate::group) fn adopt(&mut self, member: EpochMember<K>, now: Now) {
         self.presences.update(&member.id, |presence| {
@@ -96,12 +96,12 @@ impl<K: Kind> EpochGroup<K> {
         let mut all = Vec::new();
         for member in self.members.values() {
             let Some(presence) = self.presences.get(&member.id) else { continue };
-            let sign = if member.epoch == AWAY { Awaited::Return } else { Awaited::Heartbeat };
+            let sign = if member.epoch == AWAY { GroupWait::Return } else { GroupWait::Heartbeat };
             let silence = MemberWait::if_long(sign, presence.session_until_ms, member.session_timeout_ms.into(), now);
             let owed = match presence.owed {
-                Some(Owed::Join { until_ms }) => Some((Awaited::Join, until_ms)),
-                Some(Owed::Sync { until_ms }) => Some((Awaited::Sync, until_ms)),
-                None => presence.revoke_until_ms.map(|until_ms| (Awaited::Revocation, until_ms)),
+                Some(Owed::Join { until_ms }) => Some((GroupWait::Join, until_ms)),
+                Some(Owed::Sync { until_ms }) => Some((GroupWait::Sync, until_ms)),
+                None => presence.revoke_until_ms.map(|until_ms| (GroupWait::Revocation, until_ms)),
             };
             let timeout_ms = member.rebalance_timeout_ms.into();
             let delay = owed.and_then(|(awaited, until_ms)| MemberWait::if_long(awaited, until_ms, timeout_ms, now));
@@ -123,7 +123,7 @@ impl<K: Kind> EpochGroup<K> {
     }
 }
 
-impl<K: Kind> Draft<'_, K> {
+impl<K: GroupProtocolKind> GroupDraft<'_, K> {
     pub(in crate::group) fn renew_session(&mut self, id: &MemberId, session_timeout_ms: i32) {
         let until_ms = after(self.context.now, session_timeout_ms);
         self.group.presences.update(id, |presence| presence.session_until_ms = until_ms);
@@ -141,7 +141,7 @@ impl<K: Kind> Draft<'_, K> {
         let session_until_ms = self.group.presences.get(id).map_or(now.mono_ms, |presence| presence.session_until_ms);
         let Some(member) = self.group.take(id) else { return };
         let renewed_ms = session_until_ms.saturating_sub(i64::from(member.session_timeout_ms));
-        self.departures.push(Departure {
+        self.departures.push(MemberDeparture {
             member: Arc::new(member.to_classic(0, Bytes::new())),
             reason,
             silent_ms: now.mono_ms.saturating_sub(renewed_ms).max(0),

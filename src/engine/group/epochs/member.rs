@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use super::Kind;
-use crate::group::Member;
+use super::GroupProtocolKind;
+use crate::group::ClassicMember;
 use crate::{InstanceId, MemberId, SortedMap, SortedSet};
 
 /// The epoch of a static member that has left and is expected back (G-535).
@@ -13,7 +13,7 @@ pub(in crate::group) const AWAY: i32 = -2;
 pub(in crate::group) type Held<Item> = SortedMap<Item, i32>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EpochMember<K: Kind> {
+pub struct EpochMember<K: GroupProtocolKind> {
     pub id: MemberId,
     pub instance: Option<InstanceId>,
     /// Only shown, because all partitions are on one node.
@@ -35,7 +35,7 @@ pub struct EpochMember<K: Kind> {
     pub(in crate::group) target: SortedSet<K::Item>,
 }
 
-impl<K: Kind> EpochMember<K> {
+impl<K: GroupProtocolKind> EpochMember<K> {
     /// Returns a member that has stated nothing, and has no items yet.
     pub(in crate::group) fn new(id: MemberId) -> Self {
         Self {
@@ -82,8 +82,8 @@ impl<K: Kind> EpochMember<K> {
         !self.revoking.is_empty() || !self.assigned.keys().eq(self.target.iter())
     }
 
-    pub(in crate::group) fn to_classic(&self, join_order: u64, assignment: Bytes) -> Member {
-        Member {
+    pub(in crate::group) fn to_classic(&self, join_order: u64, assignment: Bytes) -> ClassicMember {
+        ClassicMember {
             id: self.id.clone(),
             instance: self.instance.clone(),
             client_id: self.client_id.clone(),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{AWAY, Draft, EpochGroup, EpochMember, EpochStep, Kind, StepContext};
+use super::{AWAY, EpochGroup, EpochMember, EpochStep, GroupDraft, GroupProtocolKind, StepContext};
 use crate::group::{AnyGroup, DepartureReason, GroupReply, LeaveReply, LeavingMember};
 use crate::{InstanceId, MemberId, Now, Refusal, ReplyTo, SortedMap, SortedSet};
 
@@ -14,7 +14,7 @@ pub(in crate::group) const FIRST_EPOCH: i32 = 1;
 
 /// What every heartbeat says of its member. A field that is `None` has not changed since the last one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Sender {
+pub struct HeartbeatSender {
     pub member: MemberId,
     /// 0 to join, -1 to leave, and -2 if a static member leaves and will be back.
     pub epoch: i32,
@@ -57,7 +57,7 @@ impl From<Refusal> for HeartbeatError {
     }
 }
 
-impl Sender {
+impl HeartbeatSender {
     pub(in crate::group) fn check(&self) -> Result<(), HeartbeatError> {
         HeartbeatError::unless_any([
             (self.member.is_empty(), "The member id is empty."),
@@ -70,7 +70,7 @@ impl Sender {
     }
 
     /// Returns the member after this heartbeat.
-    pub(in crate::group) fn updated<K: Kind>(
+    pub(in crate::group) fn updated<K: GroupProtocolKind>(
         &self,
         before: &EpochMember<K>,
         own: K,
@@ -90,7 +90,7 @@ impl Sender {
     }
 }
 
-impl<K: Kind> EpochGroup<K> {
+impl<K: GroupProtocolKind> EpochGroup<K> {
     /// Handles LeaveGroup, with which an administrator can remove members of any protocol (G-457).
     pub fn leave(&self, leaving: &[LeavingMember], reply: ReplyTo, context: StepContext<'_>) -> EpochStep {
         let mut draft = self.draft(context);
@@ -128,12 +128,12 @@ impl<K: Kind> EpochGroup<K> {
     }
 }
 
-impl<K: Kind> Draft<'_, K> {
+impl<K: GroupProtocolKind> GroupDraft<'_, K> {
     /// Returns the member that a heartbeat continues, or `None` if it adds one. `owned` is what it reports, and `limit`
     /// names the setting for `max_size`.
     pub(in crate::group) fn identify(
         &mut self,
-        sender: &Sender,
+        sender: &HeartbeatSender,
         owned: Option<&SortedSet<K::Item>>,
         max_size: usize,
         limit: &str,
@@ -160,7 +160,11 @@ impl<K: Kind> Draft<'_, K> {
     }
 
     /// Accepts the member's epoch, or its previous one if the member has only missed a reply (G-515).
-    fn check_epoch(&self, sender: &Sender, owned: Option<&SortedSet<K::Item>>) -> Result<Arc<EpochMember<K>>, Refusal> {
+    fn check_epoch(
+        &self,
+        sender: &HeartbeatSender,
+        owned: Option<&SortedSet<K::Item>>,
+    ) -> Result<Arc<EpochMember<K>>, Refusal> {
         let member = self.group.member(&sender.member, sender.instance.as_ref())?;
         let owns_only_its_own = || owned.is_some_and(|owned| owned.iter().all(|item| K::may_report(member, *item)));
         if sender.epoch == member.epoch || (sender.epoch == member.previous_epoch && owns_only_its_own()) {
@@ -174,7 +178,7 @@ impl<K: Kind> Draft<'_, K> {
     pub(in crate::group) fn tell(
         &mut self,
         before: &EpochMember<K>,
-        sender: &Sender,
+        sender: &HeartbeatSender,
     ) -> Result<(Arc<EpochMember<K>>, bool), Refusal> {
         let member = Arc::clone(self.group.member(&sender.member, None)?);
         if member.epoch != sender.epoch {
@@ -185,7 +189,7 @@ impl<K: Kind> Draft<'_, K> {
     }
 
     /// Handles a heartbeat with the epoch -1 or -2.
-    pub(in crate::group) fn leave(&mut self, sender: &Sender) -> Result<(), Refusal> {
+    pub(in crate::group) fn leave(&mut self, sender: &HeartbeatSender) -> Result<(), Refusal> {
         let member = self.group.member(&sender.member, sender.instance.as_ref())?;
         if sender.epoch == AWAY {
             // The client has stopped working, so only the items that it may keep stay reserved.

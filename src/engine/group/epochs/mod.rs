@@ -30,7 +30,7 @@ use bytes::Bytes;
 
 use super::consumer::ConsumerPolicy;
 use super::describe::are_frequent;
-use super::{AnyGroup, Departure, GroupReply};
+use super::{AnyGroup, GroupReply, MemberDeparture};
 use crate::catalog::Catalog;
 use crate::counts::without;
 use crate::shared_map::SharedMap;
@@ -40,13 +40,13 @@ pub(super) use liveness::{Owed, after};
 pub use member::EpochMember;
 pub(super) use member::{AWAY, Held};
 pub(super) use membership::{FIRST_EPOCH, JOIN, LEAVE};
-pub use membership::{HeartbeatError, Sender};
+pub use membership::{HeartbeatError, HeartbeatSender};
 pub use rows::RowChanges;
 
 use liveness::Presences;
 
 /// What the members of one type of group have besides their items, and what else differs between the types.
-pub trait Kind: Debug + Clone + Eq + Default {
+pub trait GroupProtocolKind: Debug + Clone + Eq + Default {
     type Item: Debug + Copy + Ord;
     /// What the group has besides its members.
     type Common: Debug + Clone + Eq + Default;
@@ -72,15 +72,15 @@ pub trait Kind: Debug + Clone + Eq + Default {
     }
 
     /// Computes the targets, and returns whether one has changed.
-    fn assign(draft: &mut Draft<'_, Self>) -> bool;
+    fn assign(draft: &mut GroupDraft<'_, Self>) -> bool;
 
     /// Ends a step that may have removed members.
-    fn finish_removals(draft: Draft<'_, Self>) -> EpochStep;
+    fn finish_removals(draft: GroupDraft<'_, Self>) -> EpochStep;
 }
 
 /// A group whose members have epochs. It is cheap to clone, because members are shared and copied when they change.
 ///
-/// The methods for both types, and those of the [`Draft`] that makes the changes, are grouped by job:
+/// The methods for both types, and those of the [`GroupDraft`] that makes the changes, are grouped by job:
 ///
 /// - `membership.rs`: who may join, stay and leave.
 /// - `reconcile.rs`: new epochs, and a member's way to its target.
@@ -88,7 +88,7 @@ pub trait Kind: Debug + Clone + Eq + Default {
 /// - `offsets.rs`: who may commit and fetch offsets, and when they expire.
 /// - `rows.rs`: which rows a step changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EpochGroup<K: Kind> {
+pub struct EpochGroup<K: GroupProtocolKind> {
     pub(super) epoch: i32,
     /// The wall-clock time at which the last member left. It means nothing while the group has members.
     pub(super) empty_since_ms: i64,
@@ -127,20 +127,20 @@ pub struct EpochStep {
     pub next: AnyGroup,
     /// The replies to requests of the classic protocol.
     pub replies: Vec<(ReplyTo, GroupReply)>,
-    pub departures: Vec<Departure>,
+    pub departures: Vec<MemberDeparture>,
 }
 
 /// A step in the making. Dropping it changes nothing.
-pub struct Draft<'a, K: Kind> {
+pub struct GroupDraft<'a, K: GroupProtocolKind> {
     pub(super) group: EpochGroup<K>,
     /// The group's memory when the step began.
     bytes_before: usize,
     pub(super) context: StepContext<'a>,
     pub(super) replies: Vec<(ReplyTo, GroupReply)>,
-    pub(super) departures: Vec<Departure>,
+    pub(super) departures: Vec<MemberDeparture>,
 }
 
-impl<K: Kind> EpochGroup<K> {
+impl<K: GroupProtocolKind> EpochGroup<K> {
     pub(super) fn new(epoch: i32, now: Now) -> Self {
         Self {
             epoch,
@@ -189,8 +189,14 @@ impl<K: Kind> EpochGroup<K> {
         self.stated_bytes.saturating_add(K::common_bytes(&self.common))
     }
 
-    pub(super) fn draft<'a>(&self, context: StepContext<'a>) -> Draft<'a, K> {
-        Draft { group: self.clone(), bytes_before: self.bytes(), context, replies: Vec::new(), departures: Vec::new() }
+    pub(super) fn draft<'a>(&self, context: StepContext<'a>) -> GroupDraft<'a, K> {
+        GroupDraft {
+            group: self.clone(),
+            bytes_before: self.bytes(),
+            context,
+            replies: Vec::new(),
+            departures: Vec::new(),
+        }
     }
 
     pub(super) fn holder(&self, instance: &InstanceId) -> Option<&Arc<EpochMember<K>>> {

@@ -1,10 +1,10 @@
 //! Which client may commit or fetch offsets, and when they expire (O-610, O-612, O-627, O-644, T-245).
 
-use super::{EpochGroup, EpochMember, Kind};
+use super::{EpochGroup, EpochMember, GroupProtocolKind};
 use crate::group::{CommitKind, OffsetAge};
 use crate::{MemberClaim, Now, Refusal};
 
-impl<K: Kind> EpochGroup<K> {
+impl<K: GroupProtocolKind> EpochGroup<K> {
     /// Checks the member of an OffsetCommit or TxnOffsetCommit. `items` has the item that reads each partition, if any.
     ///
     /// A member's epoch can rise at any heartbeat, so a commit may carry an older one. That is accepted for items that
@@ -48,6 +48,6 @@ impl<K: Kind> EpochGroup<K> {
     }
 }
 
-fn stale<K: Kind>(member: &EpochMember<K>) -> Refusal {
+fn stale<K: GroupProtocolKind>(member: &EpochMember<K>) -> Refusal {
     if member.is_classic() { Refusal::IllegalGeneration } else { Refusal::StaleMemberEpoch }
 }

@@ -1,9 +1,9 @@
 //! Begins epochs, and moves a member toward its target (G-521 to G-533).
 
-use super::{Draft, EpochGroup, EpochMember, Held, Kind};
+use super::{EpochGroup, EpochMember, GroupDraft, GroupProtocolKind, Held};
 use crate::{Now, SortedSet};
 
-impl<K: Kind> EpochGroup<K> {
+impl<K: GroupProtocolKind> EpochGroup<K> {
     /// Whether every member has exactly its target.
     pub(in crate::group) fn is_reconciled(&self) -> bool {
         self.off_target == 0 && self.members.values().all(|member| member.epoch == self.epoch)
@@ -16,7 +16,7 @@ impl<K: Kind> EpochGroup<K> {
     }
 }
 
-impl<K: Kind> EpochMember<K> {
+impl<K: GroupProtocolKind> EpochMember<K> {
     /// Whether it may still be working on an item that it was told to give up. `owned` is what it reports. Without that,
     /// it may still own all that it was given.
     pub(in crate::group) fn is_still_revoking(&self, owned: Option<&SortedSet<K::Item>>) -> bool {
@@ -36,7 +36,7 @@ fn owns_any<Item: Ord>(items: &Held<Item>, owned: Option<&SortedSet<Item>>) -> b
     items.keys().any(|item| owned.is_none_or(|owned| owned.contains(item)))
 }
 
-impl<K: Kind> Draft<'_, K> {
+impl<K: GroupProtocolKind> GroupDraft<'_, K> {
     /// Begins a new epoch, because members or what they ask for have changed (G-522).
     pub(in crate::group) fn raise_epoch(&mut self) {
         K::assign(self);

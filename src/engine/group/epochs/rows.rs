@@ -7,15 +7,15 @@
 
 use std::sync::Arc;
 
-use super::{EpochGroup, EpochMember, Kind};
-use crate::group::{CONSUMER, Group, GroupRow, RowState};
+use super::{EpochGroup, EpochMember, GroupProtocolKind};
+use crate::group::{CONSUMER, ClassicGroup, GroupRow, RowState};
 use crate::shared_map::SharedMap;
 use crate::{MemberId, Now};
 
 /// The member rows to write (`Some`) or delete (`None`).
 pub type RowChanges = Vec<(MemberId, Option<Vec<u8>>)>;
 
-impl<K: Kind> EpochGroup<K> {
+impl<K: GroupProtocolKind> EpochGroup<K> {
     /// Returns the group's own row. While it has members, an earlier release must not expire its offsets.
     pub fn row(&self) -> GroupRow {
         self.classic_row(RowState::Empty { since_ms: if self.is_empty() { self.empty_since_ms } else { i64::MAX } })
@@ -26,9 +26,9 @@ impl<K: Kind> EpochGroup<K> {
     }
 
     /// Returns the classic group that a JoinGroup finds in place of this one if it has no members.
-    pub(crate) fn vacated(&self, now: Now) -> Option<Group> {
+    pub(crate) fn vacated(&self, now: Now) -> Option<ClassicGroup> {
         let state = RowState::Empty { since_ms: self.empty_since_ms };
-        self.is_empty().then(|| Group::restored(self.classic_row(state), now))
+        self.is_empty().then(|| ClassicGroup::restored(self.classic_row(state), now))
     }
 
     /// Returns the group of this row, without its members.

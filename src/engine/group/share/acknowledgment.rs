@@ -8,7 +8,7 @@ use crate::{Offset, Refusal};
 
 /// What a member says about a record that it holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum AckType {
     /// There is no record at this offset, because compaction has removed it.
     Gap,
     Accept,
@@ -20,7 +20,7 @@ pub enum Verdict {
     Renew,
 }
 
-impl Verdict {
+impl AckType {
     fn from_code(code: u8) -> Option<Self> {
         [Self::Gap, Self::Accept, Self::Release, Self::Reject, Self::Renew].get(usize::from(code)).copied()
     }
@@ -38,7 +38,7 @@ pub struct AckBatch {
 impl AckBatch {
     /// Checks that the batches of one partition are well-formed, ascending and disjoint.
     pub fn check(batches: &[Self], may_renew: bool) -> Result<(), Refusal> {
-        let is_allowed = |code: &u8| Verdict::from_code(*code).is_some_and(|it| may_renew || it != Verdict::Renew);
+        let is_allowed = |code: &u8| AckType::from_code(*code).is_some_and(|it| may_renew || it != AckType::Renew);
         let mut lowest = 0;
         for Self { first, last, codes } in batches {
             let end =
@@ -53,13 +53,13 @@ impl AckBatch {
     }
 
     /// Returns the verdicts on the offsets from `start` on. The batch must have passed [`check`](Self::check).
-    pub(super) fn verdicts(&self, start: Offset) -> impl Iterator<Item = (Range<Offset>, Verdict)> {
+    pub(super) fn verdicts(&self, start: Offset) -> impl Iterator<Item = (Range<Offset>, AckType)> {
         let from = self.first.max(start);
         let end = self.last.saturating_add(1);
         let is_uniform = self.codes.len() == 1;
         let skipped = if is_uniform { 0 } else { usize::try_from(from.saturating_sub(self.first)).unwrap_or(0) };
         (from..end).zip(self.codes.iter().skip(skipped)).filter_map(move |(offset, code)| {
-            Some((offset..if is_uniform { end } else { offset.saturating_add(1) }, Verdict::from_code(*code)?))
+            Some((offset..if is_uniform { end } else { offset.saturating_add(1) }, AckType::from_code(*code)?))
         })
     }
 }

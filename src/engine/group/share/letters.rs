@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::{Cause, DeadRun};
+use super::{DeadRun, GiveUpCause};
 use crate::batch::HEADER_BYTES;
-use crate::batch::build::Record;
-use crate::batch::check::Keys;
-use crate::batch::contents::{Contents, StoredRecord};
+use crate::batch::build::RecordToWrite;
+use crate::batch::check::KeyRule;
+use crate::batch::contents::{BatchContents, StoredRecord};
 use crate::catalog::{Catalog, Topic};
 use crate::log::epochs::topic_id_text;
 use crate::{GroupId, Offset, TopicId, TopicName};
@@ -70,7 +70,7 @@ pub const REDRIVE_SUFFIX: &str = ".redrive";
 
 /// The group and the partition whose records were given up.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Origin {
+pub struct LetterOrigin {
     pub group: GroupId,
     pub topic: TopicName,
     pub topic_id: TopicId,
@@ -84,29 +84,29 @@ pub fn stand_in_key(group: &str, topic: &str, partition: i32, offset: Offset) ->
 
 /// What a batch of letters must be like.
 #[derive(Debug, Clone, Copy)]
-pub struct Envelope {
+pub struct LetterEnvelope {
     pub max_bytes: usize,
-    pub keys: Keys,
+    pub keys: KeyRule,
     /// Set for a batch that may be in the log already. It must have the same number of records again.
     pub is_repeated: bool,
 }
 
 /// A batch of letters while their records are being read.
 #[derive(Debug)]
-pub struct Packing {
-    pub origin: Origin,
-    envelope: Envelope,
-    waiting: VecDeque<(Offset, i16, Cause)>,
+pub struct LetterPacker {
+    pub origin: LetterOrigin,
+    envelope: LetterEnvelope,
+    waiting: VecDeque<(Offset, i16, GiveUpCause)>,
     bytes: usize,
     /// The records that `letters` stand for.
     pub runs: Vec<DeadRun>,
-    pub letters: Vec<Record>,
+    pub letters: Vec<RecordToWrite>,
     /// How many letters have only headers.
     pub bare: usize,
 }
 
-impl Packing {
-    pub fn new(origin: Origin, runs: &[DeadRun], envelope: Envelope) -> Self {
+impl LetterPacker {
+    pub fn new(origin: LetterOrigin, runs: &[DeadRun], envelope: LetterEnvelope) -> Self {
         let each = |run: &DeadRun| run.offsets.clone().zip(std::iter::repeat((run.deliveries, run.cause)));
         let waiting = runs.iter().flat_map(each).map(|(offset, (deliveries, cause))| (offset, deliveries, cause));
         let (runs, letters) = Default::default();
@@ -120,7 +120,7 @@ impl Packing {
 
     /// Adds the letters of the wanted records in `batch`, and at least one. `None` stands for a record that is deleted or
     /// cannot be copied.
-    pub fn add_from(&mut self, batch: Option<&Contents<'_>>) {
+    pub fn add_from(&mut self, batch: Option<&BatchContents<'_>>) {
         let first = self.wanted();
         for record in batch.iter().flat_map(|batch| batch.records()).map_while(Result::ok) {
             while self.wanted().is_some_and(|wanted| wanted <= record.offset) {
@@ -135,9 +135,9 @@ impl Packing {
     /// A record that is too large for the topic gets a letter without a copy, as in Kafka.
     fn add(&mut self, original: Option<&StoredRecord<'_>>) {
         let Some((offset, deliveries, cause)) = self.waiting.pop_front() else { return };
-        let Envelope { max_bytes, keys, is_repeated } = self.envelope;
+        let LetterEnvelope { max_bytes, keys, is_repeated } = self.envelope;
         let headers = self.headers(offset, deliveries, cause);
-        let stand_in = (keys == Keys::Needed).then(|| {
+        let stand_in = (keys == KeyRule::Needed).then(|| {
             stand_in_key(self.origin.group.as_str(), self.origin.topic.as_str(), self.origin.partition, offset)
         });
         let texts = headers.iter().flat_map(|(name, value)| [Some(name), value.as_ref()]).chain([stand_in.as_ref()]);
@@ -153,16 +153,16 @@ impl Packing {
         }
         let key = copied.and_then(|record| record.key).map(<[u8]>::to_vec).or(stand_in);
         let value = copied.and_then(|record| record.value).map(<[u8]>::to_vec);
-        self.letters.push(Record { key, value, headers, timestamp_ms: None });
+        self.letters.push(RecordToWrite { key, value, headers, timestamp_ms: None });
         self.bare = self.bare.saturating_add(copied.is_none().into());
         DeadRun { offsets: offset..offset.saturating_add(1), deliveries, cause }.push(&mut self.runs);
     }
 
     /// The messages are Kafka's, because applications tell the causes apart by them.
-    fn headers(&self, offset: Offset, deliveries: i16, cause: Cause) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
+    fn headers(&self, offset: Offset, deliveries: i16, cause: GiveUpCause) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
         let message = match cause {
-            Cause::Rejected => "Offset rejected by client.",
-            Cause::Exhausted => "Offset delivery count exceeded the threshold.",
+            GiveUpCause::Rejected => "Offset rejected by client.",
+            GiveUpCause::Exhausted => "Offset delivery count exceeded the threshold.",
         };
         let headers = [
             (TOPIC_HEADER, self.origin.topic.to_string()),

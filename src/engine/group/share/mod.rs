@@ -4,7 +4,7 @@
 //!
 //! - The members (this file). Each is assigned all partitions of its topics, because there is one broker to fetch from.
 //! - A [`ShareSession`] for each member that fetches. It is independent of the membership, as in Kafka.
-//! - A [`Window`] for each partition, which knows the records that are in flight.
+//! - A [`ShareWindow`] for each partition, which knows the records that are in flight.
 //!
 //! After a restart, members are told to join again, and the records that they held are available.
 
@@ -23,17 +23,19 @@ use bytes::Bytes;
 use super::consumer::{HeartbeatReply, MAX_NAMES, TopicParts};
 use super::epochs::HeartbeatError;
 use super::roster::{member_bytes, names_bytes};
-use super::{Deadlines, Departure, DepartureReason, GroupDescription, GroupSettings, Member, MemberDescription};
+use super::{
+    ClassicMember, Deadlines, DepartureReason, GroupDescription, GroupSettings, MemberDeparture, MemberDescription,
+};
 use crate::catalog::{Catalog, Topic};
 use crate::shared_map::SharedMap;
 use crate::{MemberId, Now, Refusal, SortedSet, TopicId, TopicName};
 
-pub use acknowledgment::{AckBatch, Verdict};
-pub use offer::{Offer, bytes_to_send};
-pub use session::{Parked, SessionEpoch, SessionKey, SessionView, ShareSession, Ticket};
+pub use acknowledgment::{AckBatch, AckType};
+pub use offer::{ShareOffer, bytes_to_send};
+pub use session::{ParkedShareFetch, SessionEpoch, SessionKey, SessionView, ShareFetchTicket, ShareSession};
 pub use window::{
-    Acquired, Allowance, Cause, DeadRun, Fate, GivenUp, Lock, PendingBatch, Position, Tally, Window, WindowRow,
-    WindowView,
+    AcquireAllowance, AcquiredRange, AcquisitionLock, DeadRun, DeliveryTally, GiveUpCause, GiveUpFate, GivenUp,
+    PendingBatch, SharePosition, ShareWindow, WindowRow, WindowView,
 };
 
 /// The protocol type that ListGroups reports.
@@ -106,7 +108,7 @@ pub struct ShareContext<'a> {
 #[must_use]
 pub struct ShareStep {
     pub next: ShareGroup,
-    pub departures: Vec<Departure>,
+    pub departures: Vec<MemberDeparture>,
 }
 
 /// Whether a group or a member may have this id.
@@ -268,7 +270,7 @@ impl ShareStep {
         self.next.sessions.remove(&member.id);
         self.next.bytes = self.next.bytes.saturating_sub(member.bytes);
         self.next.raise_epoch();
-        let logged = Member {
+        let logged = ClassicMember {
             id: member.id.clone(),
             instance: None,
             client_id: member.client_id.clone(),
@@ -281,7 +283,7 @@ impl ShareStep {
         };
         let silent_ms = now.mono_ms.saturating_sub(member.heard_mono_ms);
         let members_left = self.next.members.len();
-        self.departures.push(Departure { member: Arc::new(logged), reason, silent_ms, members_left });
+        self.departures.push(MemberDeparture { member: Arc::new(logged), reason, silent_ms, members_left });
     }
 }
 

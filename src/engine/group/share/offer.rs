@@ -4,29 +4,29 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::Acquired;
+use super::AcquiredRange;
 use crate::Offset;
 use crate::batch::thin::each_record;
-use crate::batch::{Header, RecordsError, walk};
+use crate::batch::{BatchHeader, RecordsError, walk};
 use crate::fetch::committed::AbortedSet;
 use crate::known_bugs::{Bug, is_in};
-use crate::partition::Aborted;
+use crate::partition::AbortedTxn;
 
 /// No group may lock more records than this, so further ranges would be of no use.
 const MAX_RANGES: usize = 10_000;
 
 /// The part of a log that a ShareFetch has read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Offer {
+pub struct ShareOffer {
     /// An offset in here that is in none of `batches` is never to be delivered: a marker, an aborted record or a gap.
     pub covered: Range<Offset>,
     /// In ascending order. A batch that compaction has thinned is listed by its consecutive records.
     pub batches: Vec<Range<Offset>>,
 }
 
-impl Offer {
+impl ShareOffer {
     /// Removes the batches of these transactions from what was read up to `end`. Clients of share groups do not do that.
-    pub fn without_aborted(bytes: Bytes, aborted: &[Aborted], end: Offset) -> Bytes {
+    pub fn without_aborted(bytes: Bytes, aborted: &[AbortedTxn], end: Offset) -> Bytes {
         if is_in(Bug::AbortedRecordsOffered) { bytes } else { AbortedSet::of(aborted).filter(bytes, end) }
     }
 
@@ -66,14 +66,14 @@ impl Offer {
     }
 }
 
-fn is_thinned(header: &Header) -> bool {
+fn is_thinned(header: &BatchHeader) -> bool {
     (1..header.next_offset().saturating_sub(header.base_offset)).contains(&header.count.into())
 }
 
 fn add_records(
     ranges: &mut Vec<Range<Offset>>,
     batch: &[u8],
-    header: &Header,
+    header: &BatchHeader,
     from: Offset,
 ) -> Result<(), RecordsError> {
     each_record(batch, header, |record| {
@@ -88,10 +88,10 @@ fn add_records(
 }
 
 /// Returns the position of the batches in `bytes` from the first to the last that has an acquired record.
-pub fn bytes_to_send(bytes: &[u8], acquired: &[Acquired]) -> Range<usize> {
+pub fn bytes_to_send(bytes: &[u8], acquired: &[AcquiredRange]) -> Range<usize> {
     let Some((first, last)) = acquired.first().zip(acquired.last()) else { return 0..0 };
     let overlaps =
-        |header: &Header| header.next_offset() > first.offsets.start && header.base_offset < last.offsets.end;
+        |header: &BatchHeader| header.next_offset() > first.offsets.start && header.base_offset < last.offsets.end;
     let within = walk(bytes).filter(|(header, _)| overlaps(header)).map(|(_, place)| place);
     within.reduce(|all, next| all.start..next.end).unwrap_or_default()
 }

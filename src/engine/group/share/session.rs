@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::Position;
+use super::SharePosition;
 use crate::group::GroupSettings;
 use crate::{GroupId, MemberId, PartitionId, ReplyTo};
 
@@ -14,7 +14,7 @@ pub struct SessionKey {
 
 /// One ShareFetch. It loses the session to the member's next request, which may come on another connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ticket {
+pub struct ShareFetchTicket {
     pub key: SessionKey,
     pub number: u64,
 }
@@ -44,16 +44,16 @@ pub struct ShareSession {
     pub connection: u64,
     /// The epoch that the next request must have.
     pub next_epoch: i32,
-    /// The number of the latest request's [`Ticket`].
+    /// The number of the latest request's [`ShareFetchTicket`].
     pub ticket: u64,
     /// In ascending order.
     pub parts: Arc<[PartitionId]>,
     /// The ShareFetch that waits for records to become available.
-    pub parked: Option<Parked>,
+    pub parked: Option<ParkedShareFetch>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Parked {
+pub struct ParkedShareFetch {
     pub to: ReplyTo,
     /// The view in which it found no records.
     pub seen: Arc<SessionView>,
@@ -64,11 +64,11 @@ pub struct Parked {
 pub struct SessionView {
     pub settings: GroupSettings,
     /// In ascending order.
-    pub positions: Vec<(PartitionId, Position)>,
+    pub positions: Vec<(PartitionId, SharePosition)>,
 }
 
 impl SessionView {
-    pub fn position(&self, part: PartitionId) -> Option<Position> {
+    pub fn position(&self, part: PartitionId) -> Option<SharePosition> {
         let at = self.positions.binary_search_by_key(&part, |(part, _)| *part).ok()?;
         self.positions.get(at).map(|(_, position)| *position)
     }

@@ -41,10 +41,10 @@ fn ack(first: Offset, last: Offset, codes: &[u8]) -> AckBatch {
 const BATCHES: [Range<Offset>; 5] = [0..1, 1..4, 6..12, 30..45, 45..46];
 
 /// Offers the log from the window's position on. Returns each acquired offset with its delivery count.
-fn fetch(window: &mut Window, member: &str, mut allowance: Allowance, now: Now) -> Vec<(Offset, i16)> {
-    let Position::At(from) = window.position(&settings()) else { return Vec::new() };
+fn fetch(window: &mut ShareWindow, member: &str, mut allowance: AcquireAllowance, now: Now) -> Vec<(Offset, i16)> {
+    let SharePosition::At(from) = window.position(&settings()) else { return Vec::new() };
     let batches = BATCHES.into_iter().filter(|batch| batch.end > from).map(|batch| batch.start.max(from)..batch.end);
-    let offer = Offer { covered: from..46, batches: batches.collect() };
+    let offer = ShareOffer { covered: from..46, batches: batches.collect() };
     let acquired = window.acquire(&offer, &member.into(), &mut allowance, &settings(), now);
     acquired.into_iter().flat_map(|run| run.offsets.map(move |offset| (offset, run.deliveries))).collect()
 }
@@ -62,16 +62,18 @@ fn a_fetch_acquires_within_its_allowance_and_the_window() {
         (0, 99, true, vec![0, 1, 2, 3, 6, 7, 8, 9, 10, 11], "G-704: the window has ten records"),
         (12, 99, true, (30..40).collect(), "G-705: a gap at the start does not fill the window"),
     ] {
-        let acquired = fetch(&mut Window::starting_at(start), "a", Allowance::of(records, finishes_batch), at(0));
+        let acquired =
+            fetch(&mut ShareWindow::starting_at(start), "a", AcquireAllowance::of(records, finishes_batch), at(0));
         assert_eq!(acquired, first_deliveries(expected), "{rule}");
     }
 }
 
 #[test]
 fn an_offer_from_before_a_reset_acquires_nothing() {
-    let (mut window, offer) = (Window::starting_at(0), Offer { covered: 5..12, batches: vec![6..12, 30..45] });
-    assert_eq!(window.acquire(&offer, &"a".into(), &mut Allowance::of(9, true), &settings(), at(0)), []);
-    assert_eq!(window, Window::starting_at(0));
+    let (mut window, offer) =
+        (ShareWindow::starting_at(0), ShareOffer { covered: 5..12, batches: vec![6..12, 30..45] });
+    assert_eq!(window.acquire(&offer, &"a".into(), &mut AcquireAllowance::of(9, true), &settings(), at(0)), []);
+    assert_eq!(window, ShareWindow::starting_at(0));
 }
 
 #[test]
@@ -94,15 +96,15 @@ fn acknowledgments_are_checked_before_they_reach_a_window() {
 
 #[test]
 fn a_record_gets_its_last_delivery_alone() {
-    let mut window = Window::starting_at(0);
+    let mut window = ShareWindow::starting_at(0);
     for deliveries in 1..=2 {
-        let acquired = fetch(&mut window, "a", Allowance::of(2, false), at(0));
+        let acquired = fetch(&mut window, "a", AcquireAllowance::of(2, false), at(0));
         assert_eq!(acquired, [(0, deliveries), (1, deliveries)]);
-        assert_eq!(window.expire(&settings(), at(100)), Tally { abandoned: 2, ..Tally::default() });
+        assert_eq!(window.expire(&settings(), at(100)), DeliveryTally { abandoned: 2, ..DeliveryTally::default() });
     }
-    assert_eq!(fetch(&mut window, "a", Allowance::of(9, true), at(0)), [(0, 3)], "G-707");
-    assert_eq!(window.expire(&settings(), at(100)), Tally { exhausted: 1, ..Tally::default() });
-    assert_eq!(fetch(&mut window, "a", Allowance::of(9, true), at(0)), [(1, 3)], "G-707");
+    assert_eq!(fetch(&mut window, "a", AcquireAllowance::of(9, true), at(0)), [(0, 3)], "G-707");
+    assert_eq!(window.expire(&settings(), at(100)), DeliveryTally { exhausted: 1, ..DeliveryTally::default() });
+    assert_eq!(fetch(&mut window, "a", AcquireAllowance::of(9, true), at(0)), [(1, 3)], "G-707");
 }
 
 #[derive(Debug, Clone)]
@@ -136,7 +138,7 @@ struct Unfinished {
 
 struct Model {
     records: SortedMap<Offset, Unfinished>,
-    window: Window,
+    window: ShareWindow,
     now: Now,
 }
 
@@ -144,7 +146,7 @@ impl Model {
     fn play(&mut self, act: Act) {
         match act {
             Act::Fetch { member, records, finishes_batch } => {
-                self.fetch(member, Allowance::of(records, finishes_batch));
+                self.fetch(member, AcquireAllowance::of(records, finishes_batch));
             }
             Act::Ack { member, skip, codes } => self.ack(member, skip, &codes),
             Act::Pass { ms } => self.now = at(self.now.mono_ms + ms),
@@ -154,14 +156,14 @@ impl Model {
                 locks.filter(|lock| lock.0 == member).for_each(|lock| lock.1 = 0);
             }
             Act::Restart => {
-                self.window = Window::from_row(self.window.store(self.now));
+                self.window = ShareWindow::from_row(self.window.store(self.now));
                 for record in self.records.values_mut() {
                     record.deliveries -= i16::from(record.lock.take().is_some());
                 }
             }
         }
         self.window.expire(&settings(), self.now);
-        self.window.bury(&self.window.dead().collect::<Vec<_>>(), Fate::Dropped);
+        self.window.bury(&self.window.dead().collect::<Vec<_>>(), GiveUpFate::Dropped);
         self.records.retain(|_, record| {
             record.lock.take_if(|lock| lock.1 <= self.now.mono_ms).is_none() || record.deliveries < 3
         });
@@ -170,7 +172,7 @@ impl Model {
         assert_eq!(self.window.deadline(), self.records.values().filter_map(|record| Some(record.lock?.1)).min());
     }
 
-    fn fetch(&mut self, member: u8, allowance: Allowance) -> usize {
+    fn fetch(&mut self, member: u8, allowance: AcquireAllowance) -> usize {
         let acquired = fetch(&mut self.window, &member.to_string(), allowance, self.now);
         for (offset, deliveries) in &acquired {
             let record = self.records.get_mut(offset).expect("only unfinished records are delivered");
@@ -206,11 +208,11 @@ proptest! {
     #[test]
     fn a_window_agrees_with_a_naive_model(acts in prop::collection::vec(act(), 0..120)) {
         let records = BATCHES.into_iter().flatten().map(|offset| (offset, Unfinished::default())).collect();
-        let mut model = Model { records, window: Window::starting_at(0), now: at(0) };
+        let mut model = Model { records, window: ShareWindow::starting_at(0), now: at(0) };
         acts.into_iter().for_each(|act| model.play(act));
         while !model.records.is_empty() {
             model.play(Act::Pass { ms: 100 });
-            let acquired = model.fetch(0, Allowance::of(1, false));
+            let acquired = model.fetch(0, AcquireAllowance::of(1, false));
             prop_assert_eq!(acquired, usize::from(!model.records.is_empty()), "a record is stuck");
             model.ack(0, 0, &[ACCEPT]);
         }
@@ -267,7 +269,7 @@ fn members_are_told_all_partitions_once_for_each_change() {
 
 #[test]
 fn configs_are_validated_and_take_effect() {
-    use crate::catalog::{AlterOp, Alteration};
+    use crate::catalog::{AlterOp, ConfigAlteration};
     use crate::group::OffsetReset::ByDuration;
     let all = GroupSettings::defaults(&BROKER);
     for (key, value, expected) in [
@@ -287,7 +289,7 @@ fn configs_are_validated_and_take_effect() {
         ),
         ("streams.num.standby.replicas", "9", None),
     ] {
-        let change = Alteration { key: key.to_owned(), op: AlterOp::Set(value.to_owned()) };
+        let change = ConfigAlteration { key: key.to_owned(), op: AlterOp::Set(value.to_owned()) };
         let altered = GroupOverrides::default().altered(vec![change], &BROKER);
         assert_eq!(altered.ok().map(|configs| configs.in_effect(&BROKER)), expected, "A-355 {key}={value}");
     }

@@ -14,17 +14,17 @@ mod view;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::{AckBatch, Offer, Verdict};
+use super::{AckBatch, AckType, ShareOffer};
 use crate::group::GroupSettings;
 use crate::known_bugs::{Bug, is_in};
 use crate::{MemberId, Now, Offset, Refusal, SortedMap};
 
-pub use dead::{Cause, DeadRun, Fate, GivenUp, PendingBatch};
-pub use view::{Lock, WindowView};
+pub use dead::{DeadRun, GiveUpCause, GiveUpFate, GivenUp, PendingBatch};
+pub use view::{AcquisitionLock, WindowView};
 
 /// All records below the window are done, and none above it was ever delivered. Its first record is not done.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Window {
+pub struct ShareWindow {
     /// Consecutive records in the same state, by first offset. Each run ends where the next begins.
     runs: SortedMap<Offset, RecordState>,
     end: Offset,
@@ -47,7 +47,7 @@ enum RecordState {
     /// Given up. It becomes done when its dead letter is written.
     Dead {
         deliveries: i16,
-        cause: Cause,
+        cause: GiveUpCause,
     },
     /// `records` leaves out the offsets that had nothing to deliver. It is not stored.
     Done {
@@ -81,7 +81,7 @@ pub struct WindowRow {
 
 /// Where a member can look for records in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Position {
+pub enum SharePosition {
     /// The group has no start offset yet.
     Unstarted,
     At(Offset),
@@ -91,7 +91,7 @@ pub enum Position {
 
 /// How much more a ShareFetch may acquire.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Allowance {
+pub struct AcquireAllowance {
     pub records: i64,
     /// Whether the last batch is acquired to its end, so that it need not be sent twice (KIP-1206).
     finishes_batch: bool,
@@ -99,14 +99,14 @@ pub struct Allowance {
     used: i64,
 }
 
-impl Allowance {
+impl AcquireAllowance {
     pub fn of(records: i32, finishes_batch: bool) -> Self {
         Self { records: records.into(), finishes_batch, used: 0 }
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Acquired {
+pub struct AcquiredRange {
     pub offsets: Range<Offset>,
     /// Includes this delivery.
     pub deliveries: i16,
@@ -114,7 +114,7 @@ pub struct Acquired {
 
 /// Counts records by how their delivery ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Tally {
+pub struct DeliveryTally {
     pub accepted: u64,
     pub released: u64,
     pub rejected: u64,
@@ -128,15 +128,15 @@ pub struct Tally {
 struct Taking<'a> {
     member: &'a MemberId,
     settings: &'a GroupSettings,
-    allowance: &'a mut Allowance,
+    allowance: &'a mut AcquireAllowance,
     until_mono_ms: i64,
     /// How many more records the window may take in.
     room: i64,
-    acquired: Vec<Acquired>,
+    acquired: Vec<AcquiredRange>,
 }
 
 /// Views and the stored form.
-impl Window {
+impl ShareWindow {
     pub fn starting_at(start: Offset) -> Self {
         Self { runs: SortedMap::new(), end: start, at_wall_ms: 0, given_up: Arc::default() }
     }
@@ -201,11 +201,11 @@ impl Window {
         self.runs_in(self.start()..self.end).filter(|(_, state)| state.is_done()).map(|(offsets, _)| offsets).collect()
     }
 
-    pub fn position(&self, settings: &GroupSettings) -> Position {
+    pub fn position(&self, settings: &GroupSettings) -> SharePosition {
         match self.runs.iter().find(|(_, state)| matches!(state, RecordState::Available { .. })) {
-            Some((first, _)) => Position::At(*first),
-            None if self.room(settings) > 0 => Position::At(self.end),
-            None => Position::Blocked,
+            Some((first, _)) => SharePosition::At(*first),
+            None if self.room(settings) > 0 => SharePosition::At(self.end),
+            None => SharePosition::Blocked,
         }
     }
 
@@ -240,16 +240,16 @@ impl Window {
 }
 
 /// Steps. The caller works on a clone, and drops it after an error.
-impl Window {
+impl ShareWindow {
     /// Locks the available records of `offer` for the member. Another member may have taken them since they were read.
     pub fn acquire(
         &mut self,
-        offer: &Offer,
+        offer: &ShareOffer,
         member: &MemberId,
-        allowance: &mut Allowance,
+        allowance: &mut AcquireAllowance,
         settings: &GroupSettings,
         now: Now,
-    ) -> Vec<Acquired> {
+    ) -> Vec<AcquiredRange> {
         let until_mono_ms = now.mono_ms.saturating_add(settings.lock_duration_ms.into());
         let mut taking =
             Taking { member, settings, allowance, until_mono_ms, room: self.room(settings), acquired: Vec::new() };
@@ -294,8 +294,8 @@ impl Window {
             let is_last = deliveries >= taking.settings.delivery_limit;
             let count = match *taking.allowance {
                 _ if is_last => i64::from(taking.allowance.used == 0),
-                Allowance { finishes_batch: true, .. } => length(&run),
-                Allowance { records, .. } => length(&run).min(records),
+                AcquireAllowance { finishes_batch: true, .. } => length(&run),
+                AcquireAllowance { records, .. } => length(&run).min(records),
             };
             if count > 0 {
                 let offsets = run.start..run.start.saturating_add(count);
@@ -303,7 +303,7 @@ impl Window {
                 let member = taking.member.clone();
                 let until_mono_ms = taking.until_mono_ms;
                 self.runs.insert(offsets.start, RecordState::Acquired { deliveries, member, until_mono_ms });
-                taking.add(Acquired { offsets, deliveries });
+                taking.add(AcquiredRange { offsets, deliveries });
             }
             if is_last {
                 taking.allowance.records = 0;
@@ -322,9 +322,9 @@ impl Window {
         holder: &MemberId,
         settings: &GroupSettings,
         now: Now,
-    ) -> Result<Tally, Refusal> {
+    ) -> Result<DeliveryTally, Refusal> {
         let start = self.start();
-        let mut tally = Tally::default();
+        let mut tally = DeliveryTally::default();
         for (offsets, verdict) in batches.iter().flat_map(|batch| batch.verdicts(start)) {
             if offsets.end > self.end {
                 return Err(Refusal::InvalidRequest);
@@ -341,17 +341,21 @@ impl Window {
                 };
                 let until_mono_ms = now.mono_ms.saturating_add(settings.lock_duration_ms.into());
                 let next = match verdict {
-                    Verdict::Gap => SKIPPED,
-                    Verdict::Accept => counted(&mut tally.accepted, &run, finished(&run)),
-                    Verdict::Reject => {
-                        counted(&mut tally.rejected, &run, RecordState::Dead { deliveries, cause: Cause::Rejected })
-                    }
-                    Verdict::Release if deliveries >= settings.delivery_limit => {
-                        counted(&mut tally.exhausted, &run, RecordState::Dead { deliveries, cause: Cause::Exhausted })
-                    }
-                    Verdict::Release => counted(&mut tally.released, &run, RecordState::Available { deliveries }),
-                    Verdict::Renew if !settings.may_renew => return Err(Refusal::InvalidRecordState),
-                    Verdict::Renew => RecordState::Acquired { deliveries, member: holder.clone(), until_mono_ms },
+                    AckType::Gap => SKIPPED,
+                    AckType::Accept => counted(&mut tally.accepted, &run, finished(&run)),
+                    AckType::Reject => counted(
+                        &mut tally.rejected,
+                        &run,
+                        RecordState::Dead { deliveries, cause: GiveUpCause::Rejected },
+                    ),
+                    AckType::Release if deliveries >= settings.delivery_limit => counted(
+                        &mut tally.exhausted,
+                        &run,
+                        RecordState::Dead { deliveries, cause: GiveUpCause::Exhausted },
+                    ),
+                    AckType::Release => counted(&mut tally.released, &run, RecordState::Available { deliveries }),
+                    AckType::Renew if !settings.may_renew => return Err(Refusal::InvalidRecordState),
+                    AckType::Renew => RecordState::Acquired { deliveries, member: holder.clone(), until_mono_ms },
                 };
                 self.runs.insert(run.start, next);
             }
@@ -372,14 +376,14 @@ impl Window {
     }
 
     /// Takes back the records whose lock has timed out.
-    pub fn expire(&mut self, settings: &GroupSettings, now: Now) -> Tally {
-        let mut tally = Tally::default();
+    pub fn expire(&mut self, settings: &GroupSettings, now: Now) -> DeliveryTally {
+        let mut tally = DeliveryTally::default();
         for (run, state) in self.cut_out(self.start()..self.end) {
             let RecordState::Acquired { deliveries, until_mono_ms, .. } = state else { continue };
             let next = match until_mono_ms <= now.mono_ms {
                 false => continue,
                 true if deliveries >= settings.delivery_limit || is_in(Bug::ExpiredLockFinishes) => {
-                    counted(&mut tally.exhausted, &run, RecordState::Dead { deliveries, cause: Cause::Exhausted })
+                    counted(&mut tally.exhausted, &run, RecordState::Dead { deliveries, cause: GiveUpCause::Exhausted })
                 }
                 true => counted(&mut tally.abandoned, &run, RecordState::Available { deliveries }),
             };
@@ -439,7 +443,7 @@ impl Window {
 }
 
 impl Taking<'_> {
-    fn add(&mut self, more: Acquired) {
+    fn add(&mut self, more: AcquiredRange) {
         self.allowance.records = self.allowance.records.saturating_sub(length(&more.offsets));
         self.allowance.used = self.allowance.used.saturating_add(length(&more.offsets));
         match self.acquired.last_mut() {

@@ -2,17 +2,17 @@
 //!
 //! Members and processes are known by their positions.
 
-use super::{Duty, Role, StreamsMember, Task};
+use super::{AssignedTask, StreamsMember, StreamsTask, TaskRole};
 use crate::{SortedMap, SortedSet};
 
 /// Returns a target for each of `members`, in their order. Each task gets one active owner. Each of `stateful` also gets
 /// `standbys` standbys, as far as there are other processes.
 pub(super) fn assign(
     members: &[&StreamsMember],
-    tasks: &SortedSet<Task>,
-    stateful: &[Task],
+    tasks: &SortedSet<StreamsTask>,
+    stateful: &[StreamsTask],
     standbys: usize,
-) -> Vec<SortedSet<Duty>> {
+) -> Vec<SortedSet<AssignedTask>> {
     let mut plan = Plan::new(members);
     plan.place_active(tasks);
     plan.place_standbys(stateful, standbys);
@@ -21,7 +21,7 @@ pub(super) fn assign(
 
 struct Place {
     process: usize,
-    target: SortedSet<Duty>,
+    target: SortedSet<AssignedTask>,
 }
 
 #[derive(Default)]
@@ -57,9 +57,9 @@ struct Plan<'a> {
     processes: Vec<Process>,
     by_density: SortedSet<(usize, usize)>,
     /// The processes that have each task in any role. None may have it twice, because its threads share a directory.
-    holders: SortedMap<Task, Vec<usize>>,
+    holders: SortedMap<StreamsTask, Vec<usize>>,
     /// The members that have each task's state, those with the freshest first.
-    warm: SortedMap<Task, Vec<usize>>,
+    warm: SortedMap<StreamsTask, Vec<usize>>,
 }
 
 impl<'a> Plan<'a> {
@@ -83,7 +83,7 @@ impl<'a> Plan<'a> {
         self.places.get(member).map_or(usize::MAX, |place| place.target.len())
     }
 
-    fn give(&mut self, member: usize, duty: Duty) {
+    fn give(&mut self, member: usize, duty: AssignedTask) {
         let Some(place) = self.places.get_mut(member) else { return };
         let Some(process) = self.processes.get_mut(place.process) else { return };
         self.by_density.remove(&(process.density(), place.process));
@@ -101,22 +101,23 @@ impl<'a> Plan<'a> {
         self.by_density.iter().filter_map(best).find(|member| accepts(*member))
     }
 
-    fn warm_member(&self, task: Task, accepts: impl Fn(usize) -> bool) -> Option<usize> {
+    fn warm_member(&self, task: StreamsTask, accepts: impl Fn(usize) -> bool) -> Option<usize> {
         self.warm.get(&task)?.iter().copied().find(|member| accepts(*member))
     }
 
-    fn give_active(&mut self, member: usize, task: Task, quota: &mut Quota) {
+    fn give_active(&mut self, member: usize, task: StreamsTask, quota: &mut Quota) {
         if self.load(member) == quota.base {
             quota.extras = quota.extras.saturating_sub(1);
         }
-        self.give(member, task.in_role(Role::Active));
+        self.give(member, task.in_role(TaskRole::Active));
     }
 
-    fn place_active(&mut self, tasks: &SortedSet<Task>) {
+    fn place_active(&mut self, tasks: &SortedSet<StreamsTask>) {
         let count = self.members.len();
         let Some((base, extras)) = tasks.len().checked_div(count).zip(tasks.len().checked_rem(count)) else { return };
         let mut quota = Quota { base, extras };
-        let mut owned: Vec<Vec<Task>> = self.members.iter().map(|member| targeted(member, Role::Active)).collect();
+        let mut owned: Vec<Vec<StreamsTask>> =
+            self.members.iter().map(|member| targeted(member, TaskRole::Active)).collect();
         owned.iter_mut().for_each(|own| own.retain(|task| tasks.contains(task)));
         let is_short: Vec<bool> = owned.iter().map(|own| own.len() < base).collect();
         for (member, mut own) in owned.into_iter().enumerate() {
@@ -148,21 +149,21 @@ impl<'a> Plan<'a> {
         }
     }
 
-    fn place_standbys(&mut self, stateful: &[Task], standbys: usize) {
+    fn place_standbys(&mut self, stateful: &[StreamsTask], standbys: usize) {
         let standbys = standbys.min(self.processes.len().saturating_sub(1));
         let all = self.holders.len().saturating_add(stateful.len().saturating_mul(standbys));
         let quota = all.div_ceil(self.members.len().max(1));
         for warm_quota in [Some(quota), None] {
             for &task in stateful {
                 while let Some(member) = self.next_standby(task, standbys, warm_quota) {
-                    self.give(member, task.in_role(Role::Standby));
+                    self.give(member, task.in_role(TaskRole::Standby));
                 }
             }
         }
     }
 
     /// Returns a member for the task, if it lacks a standby. With a quota, that is one below it that has the task's state.
-    fn next_standby(&self, task: Task, standbys: usize, warm_quota: Option<usize>) -> Option<usize> {
+    fn next_standby(&self, task: StreamsTask, standbys: usize, warm_quota: Option<usize>) -> Option<usize> {
         let holders = self.holders.get(&task).filter(|holders| holders.len() <= standbys)?;
         let is_apart = |member| self.places.get(member).is_some_and(|place: &Place| !holders.contains(&place.process));
         match warm_quota {
@@ -172,29 +173,30 @@ impl<'a> Plan<'a> {
     }
 }
 
-fn targeted(member: &StreamsMember, role: Role) -> Vec<Task> {
+fn targeted(member: &StreamsMember, role: TaskRole) -> Vec<StreamsTask> {
     member.target.iter().filter(|duty| duty.role == role).map(|duty| duty.task).collect()
 }
 
 /// What a member has of a task, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Warmth {
-    InRole(Role),
+    InRole(TaskRole),
     /// It only reports state on its disk, up to this position.
     OnDisk(std::cmp::Reverse<i64>),
 }
 
 /// Lists the members that have state of each task, the warmest first.
-fn warm_members(members: &[&StreamsMember]) -> SortedMap<Task, Vec<usize>> {
-    let mut ranked: Vec<(Warmth, Task, usize)> = Vec::new();
+fn warm_members(members: &[&StreamsMember]) -> SortedMap<StreamsTask, Vec<usize>> {
+    let mut ranked: Vec<(Warmth, StreamsTask, usize)> = Vec::new();
     for (position, member) in members.iter().enumerate() {
         let duties = member.held().chain(member.target.iter().filter(|duty| member.held_since(**duty).is_none()));
         ranked.extend(duties.map(|duty| (Warmth::InRole(duty.role), duty.task, position)));
-        let on_disk = |(task, offset): (&Task, &i64)| (Warmth::OnDisk(std::cmp::Reverse(*offset)), *task, position);
+        let on_disk =
+            |(task, offset): (&StreamsTask, &i64)| (Warmth::OnDisk(std::cmp::Reverse(*offset)), *task, position);
         ranked.extend(member.own.offsets.iter().map(on_disk));
     }
     ranked.sort();
-    let mut warm: SortedMap<Task, Vec<usize>> = SortedMap::new();
+    let mut warm: SortedMap<StreamsTask, Vec<usize>> = SortedMap::new();
     for (.., task, member) in ranked {
         warm.entry(task).or_default().push(member);
     }

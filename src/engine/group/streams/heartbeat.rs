@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use super::views::TaskLists;
 use super::{
-    Application, Draft, Duty, Endpoint, NotReady, Role, StreamThread, StreamsGroup, StreamsMember, Task, TaskIds,
-    Topology,
+    AssignedTask, Draft, NotReady, QueryEndpoint, StreamThread, StreamsApplication, StreamsGroup, StreamsMember,
+    StreamsTask, TaskIds, TaskRole, Topology,
 };
 use crate::catalog::CreateTopic;
-use crate::group::epochs::{AWAY, EpochStep, HeartbeatError, JOIN, Kind, LEAVE, Sender, StepContext, after};
+use crate::group::epochs::{
+    AWAY, EpochStep, GroupProtocolKind, HeartbeatError, HeartbeatSender, JOIN, LEAVE, StepContext, after,
+};
 use crate::group::{AnyGroup, StreamsSettings};
 use crate::{Refusal, SortedMap, SortedSet};
 
@@ -18,12 +20,12 @@ const QUICK_INTERVAL_MS: i32 = 250;
 /// A field that is `None` has not changed since the member's last heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StreamsRequest {
-    pub sender: Sender,
+    pub sender: HeartbeatSender,
     /// Only a join has one.
     pub topology: Option<Arc<Topology>>,
     pub owned: Option<OwnedTasks>,
     pub process: Option<Arc<str>>,
-    pub endpoint: Option<Endpoint>,
+    pub endpoint: Option<QueryEndpoint>,
     pub tags: Option<Arc<[(String, String)]>>,
     pub offsets: Option<Vec<TaskOffset>>,
     pub end_offsets: Option<Vec<TaskOffset>>,
@@ -31,7 +33,7 @@ pub struct StreamsRequest {
     pub endpoint_epoch: i32,
     /// Whether all members are to shut down.
     pub shuts_down: bool,
-    pub creation: Creation,
+    pub creation: TopicCreation,
 }
 
 /// The tasks that a member is working on. It is never given a warm-up task, and one that it reports counts as a standby.
@@ -50,7 +52,7 @@ pub struct TaskOffset {
 
 /// The answer to [`StreamsOutcome::NeedsTopics`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Creation {
+pub enum TopicCreation {
     NotTried,
     /// With the first failure, if there was one.
     Tried(Option<CreationFailure>),
@@ -76,7 +78,7 @@ pub struct StreamsReply {
     pub epoch: i32,
     /// `None` for a member that has left.
     pub settings: Option<StreamsSettings>,
-    pub statuses: Vec<Status>,
+    pub statuses: Vec<StreamsStatus>,
     /// `None` if the member has been told already.
     pub tasks: Option<TaskLists>,
     pub endpoint_epoch: i32,
@@ -85,12 +87,12 @@ pub struct StreamsReply {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Status {
+pub struct StreamsStatus {
     pub code: i8,
     pub detail: String,
 }
 
-impl Status {
+impl StreamsStatus {
     const STALE_TOPOLOGY: i8 = 0;
     const SHUTDOWN: i8 = 4;
     const DELAYED: i8 = 5;
@@ -130,7 +132,7 @@ impl StreamsGroup {
     }
 }
 
-impl Application {
+impl StreamsApplication {
     /// Returns the internal topics to create now. After a failure that is only the topic that has failed, so that a
     /// heartbeat costs the same however many are missing. The group needs that one anyway.
     fn creations(&self) -> Vec<CreateTopic> {
@@ -172,14 +174,14 @@ impl Draft<'_> {
         let known = self.identify(sender, owned.as_ref(), settings.max_size, "groups.streams_max_size")?;
         let lacks_targets = self.follow_topics();
         match &request.creation {
-            Creation::NotTried => {
+            TopicCreation::NotTried => {
                 let creations = self.group.common.creations();
                 if !creations.is_empty() {
                     return Ok((StreamsOutcome::NeedsTopics(creations), None));
                 }
             }
-            Creation::Tried(Some(failure)) => self.group.common.note_failure(failure),
-            Creation::Tried(None) => {}
+            TopicCreation::Tried(Some(failure)) => self.group.common.note_failure(failure),
+            TopicCreation::Tried(None) => {}
         }
         let before = known.clone().unwrap_or_else(|| Arc::new(StreamsMember::new(sender.member.clone())));
         let mut member = sender.updated(&before, self.stated(&before.own, request), settings.session_timeout_ms);
@@ -214,11 +216,11 @@ impl Draft<'_> {
         let present = &self.group.common;
         if self.group.is_empty() {
             let delay_ms = Some(settings.initial_rebalance_delay_ms).filter(|ms| *ms > 0);
-            self.group.common = Application {
+            self.group.common = StreamsApplication {
                 topology: Arc::clone(topology),
                 endpoint_epoch: present.endpoint_epoch,
                 delayed_until_ms: delay_ms.map(|ms| after(self.context.now, ms)),
-                ..Application::default()
+                ..StreamsApplication::default()
             };
             self.group.assigned_at = None;
         } else if topology.epoch > present.topology.epoch || !topology.is_same_as(&present.topology) {
@@ -252,13 +254,15 @@ impl Draft<'_> {
 
     /// Positions of tasks that do not exist are left out. A join repeats all that the member has to say.
     fn stated(&self, before: &StreamThread, request: &StreamsRequest) -> StreamThread {
-        let Application { topology, layout, .. } = &self.group.common;
+        let StreamsApplication { topology, layout, .. } = &self.group.common;
         let position = |reported: &TaskOffset| {
-            let task =
-                Task { subtopology: topology.position_of(&reported.subtopology)?, partition: reported.partition };
+            let task = StreamsTask {
+                subtopology: topology.position_of(&reported.subtopology)?,
+                partition: reported.partition,
+            };
             layout.has(task).then_some((task, reported.offset))
         };
-        let positions = |all: &Option<Vec<TaskOffset>>, before: &Arc<SortedMap<Task, i64>>| {
+        let positions = |all: &Option<Vec<TaskOffset>>, before: &Arc<SortedMap<StreamsTask, i64>>| {
             all.as_ref().map_or_else(|| Arc::clone(before), |all| Arc::new(all.iter().filter_map(position).collect()))
         };
         let kept_endpoint = before.endpoint.as_ref().filter(|_| request.sender.epoch != JOIN);
@@ -297,44 +301,46 @@ impl Draft<'_> {
         }
     }
 
-    fn statuses(&self, member: &StreamsMember, creation: &Creation) -> Vec<Status> {
-        let Application { topology, layout, shutdown_by, delayed_until_ms, .. } = &self.group.common;
+    fn statuses(&self, member: &StreamsMember, creation: &TopicCreation) -> Vec<StreamsStatus> {
+        let StreamsApplication { topology, layout, shutdown_by, delayed_until_ms, .. } = &self.group.common;
         let mut all = Vec::new();
         if member.own.topology_epoch < topology.epoch {
             let detail = format!("The group's topology has the later epoch {}.", topology.epoch);
-            all.push(Status { code: Status::STALE_TOPOLOGY, detail });
+            all.push(StreamsStatus { code: StreamsStatus::STALE_TOPOLOGY, detail });
         }
         if let Some(why) = &layout.not_ready {
             let detail = match (why, creation) {
-                (NotReady::MissingInternalTopics(_), Creation::Tried(Some(failure))) => {
+                (NotReady::MissingInternalTopics(_), TopicCreation::Tried(Some(failure))) => {
                     format!("{why} {}", failure.why)
                 }
                 (_, _) => why.to_string(),
             };
-            all.push(Status { code: why.number(), detail });
+            all.push(StreamsStatus { code: why.number(), detail });
         }
         if let Some(asker) = shutdown_by {
             let detail = format!("Member {:.255} has asked the application to shut down.", asker.as_str());
-            all.push(Status { code: Status::SHUTDOWN, detail });
+            all.push(StreamsStatus { code: StreamsStatus::SHUTDOWN, detail });
         }
         if delayed_until_ms.is_some() {
             let detail = "The group waits for more members during streams.initial.rebalance.delay.ms.".to_owned();
-            all.push(Status { code: Status::DELAYED, detail });
+            all.push(StreamsStatus { code: StreamsStatus::DELAYED, detail });
         }
         all
     }
 }
 
 /// A task beyond the last partition is accepted, because a topic may have been replaced by a smaller one.
-fn duties(owned: &OwnedTasks, topology: &Topology) -> Result<SortedSet<Duty>, HeartbeatError> {
+fn duties(owned: &OwnedTasks, topology: &Topology) -> Result<SortedSet<AssignedTask>, HeartbeatError> {
     let mut all = SortedSet::new();
-    for (role, lists) in [(Role::Active, &owned.active), (Role::Standby, &owned.standby)] {
+    for (role, lists) in [(TaskRole::Active, &owned.active), (TaskRole::Standby, &owned.standby)] {
         for TaskIds { subtopology: id, partitions } in lists {
             let unknown =
                 || HeartbeatError::new(Refusal::InvalidRequest, format!("There is no subtopology {id:.255}."));
             let subtopology = topology.position_of(id).ok_or_else(unknown)?;
             HeartbeatError::unless_any([(partitions.iter().any(|it| *it < 0), "A task has a negative partition.")])?;
-            all.extend(partitions.iter().map(|partition| Task { subtopology, partition: *partition }.in_role(role)));
+            all.extend(
+                partitions.iter().map(|partition| StreamsTask { subtopology, partition: *partition }.in_role(role)),
+            );
         }
     }
     Ok(all)

@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::fmt;
 
-use super::Task;
+use super::StreamsTask;
 use super::order::flexible_readers;
-use super::topology::{Copartitioned, InternalTopic, Subtopology, Topology, at_indexes};
+use super::topology::{CopartitionedTopics, InternalTopic, Subtopology, Topology, at_indexes};
 use crate::catalog::{Catalog, CreateTopic};
 use crate::{SortedMap, SortedSet, TopicName};
 
@@ -13,7 +13,7 @@ use crate::{SortedMap, SortedSet, TopicName};
 const NAMED_TOPICS: usize = 5;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Layout {
+pub struct TaskLayout {
     /// The partitions of each topic, as it has or must have them. It is empty if they cannot be worked out.
     partitions: SortedMap<TopicName, i32>,
     /// The inputs of each subtopology with their partitions, the largest first.
@@ -79,7 +79,7 @@ impl fmt::Display for NotReady {
     }
 }
 
-impl Layout {
+impl TaskLayout {
     /// An application goes on with the repartition topics that release 0.3.0 has created, even if Kafka's would differ.
     pub(super) fn of(topology: &Topology, catalog: &Catalog) -> Self {
         let layout = Self::by(Rule::Kafka, &topology.order, topology, catalog);
@@ -135,18 +135,19 @@ impl Layout {
     }
 
     /// Iterates over the topics in which a task has a partition to read.
-    pub fn inputs_of(&self, task: Task) -> impl Iterator<Item = &TopicName> {
+    pub fn inputs_of(&self, task: StreamsTask) -> impl Iterator<Item = &TopicName> {
         let inputs = self.inputs.get(task.subtopology).into_iter().flatten();
         inputs.take_while(move |(_, count)| task.partition < *count).map(|(name, _)| name)
     }
 
-    pub fn tasks(&self) -> impl Iterator<Item = Task> + '_ {
-        let of =
-            |(subtopology, count): (usize, &i32)| (0..*count).map(move |partition| Task { subtopology, partition });
+    pub fn tasks(&self) -> impl Iterator<Item = StreamsTask> + '_ {
+        let of = |(subtopology, count): (usize, &i32)| {
+            (0..*count).map(move |partition| StreamsTask { subtopology, partition })
+        };
         self.tasks.iter().enumerate().flat_map(of)
     }
 
-    pub(super) fn has(&self, task: Task) -> bool {
+    pub(super) fn has(&self, task: StreamsTask) -> bool {
         self.tasks.get(task.subtopology).is_some_and(|count| (0..*count).contains(&task.partition))
     }
 
@@ -239,7 +240,7 @@ fn wanted_partitions(
 /// the topics in `binding`. Without any of these the largest count wins, and a topic that exists counts as it is.
 fn copartition(
     subtopology: &Subtopology,
-    group: &Copartitioned,
+    group: &CopartitionedTopics,
     binding: &[&InternalTopic],
     catalog: &Catalog,
     partitions: &mut SortedMap<TopicName, i32>,

@@ -22,7 +22,7 @@ mod views;
 
 use std::sync::Arc;
 
-use super::epochs::{self, EpochGroup, EpochMember, EpochStep, Kind};
+use super::epochs::{self, EpochGroup, EpochMember, EpochStep, GroupProtocolKind};
 use super::roster::member_bytes;
 use super::{AnyGroup, CommitKind, OffsetAge};
 use crate::catalog::{Catalog, CreateTopic};
@@ -30,11 +30,11 @@ use crate::known_bugs::{Bug, is_in};
 use crate::{InstanceId, MemberClaim, MemberId, Now, PartitionId, Refusal, SortedMap, SortedSet, TopicName};
 
 pub use heartbeat::{
-    Creation, CreationFailure, OwnedTasks, Status, StreamsOutcome, StreamsReply, StreamsRequest, TaskOffset,
+    CreationFailure, OwnedTasks, StreamsOutcome, StreamsReply, StreamsRequest, StreamsStatus, TaskOffset, TopicCreation,
 };
-pub use layout::{Layout, NotReady};
+pub use layout::{NotReady, TaskLayout};
 pub use rows::StreamsRow;
-pub use topology::{Copartitioned, InternalTopic, StatedTopology, Subtopology, Topology};
+pub use topology::{CopartitionedTopics, InternalTopic, StatedTopology, Subtopology, Topology};
 pub use views::{EndpointPartitions, TaskCounts, TaskIds, TaskLists, changelog_lag};
 
 /// The protocol type that ListGroups reports.
@@ -44,31 +44,31 @@ pub const ASSIGNOR: &str = "sticky";
 
 pub type StreamsGroup = EpochGroup<StreamThread>;
 pub type StreamsMember = EpochMember<StreamThread>;
-type Draft<'a> = epochs::Draft<'a, StreamThread>;
+type Draft<'a> = epochs::GroupDraft<'a, StreamThread>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Task {
+pub struct StreamsTask {
     /// Its position in the topology, which changes only while the group has no members.
     pub subtopology: usize,
     pub partition: i32,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Role {
+pub enum TaskRole {
     Active,
     Standby,
 }
 
 /// A task in one role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Duty {
-    pub task: Task,
-    pub role: Role,
+pub struct AssignedTask {
+    pub task: StreamsTask,
+    pub role: TaskRole,
 }
 
 /// Where a process answers interactive queries.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Endpoint {
+pub struct QueryEndpoint {
     pub host: String,
     pub port: u16,
 }
@@ -79,19 +79,19 @@ pub struct StreamThread {
     /// The threads of one process share their state directory.
     pub process: Arc<str>,
     pub topology_epoch: i32,
-    pub endpoint: Option<Endpoint>,
+    pub endpoint: Option<QueryEndpoint>,
     pub tags: Arc<[(String, String)]>,
     /// The sums of its changelog positions, and of those changelogs' ends, as it has last reported them. Not stored.
-    pub offsets: Arc<SortedMap<Task, i64>>,
-    pub end_offsets: Arc<SortedMap<Task, i64>>,
+    pub offsets: Arc<SortedMap<StreamsTask, i64>>,
+    pub end_offsets: Arc<SortedMap<StreamsTask, i64>>,
 }
 
 /// What the members of a group have in common.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Application {
+pub struct StreamsApplication {
     topology: Arc<Topology>,
     /// What follows from the topology and the topics. Not stored.
-    layout: Arc<Layout>,
+    layout: Arc<TaskLayout>,
     /// A missing topic of this layout that could not be created. Not stored.
     failed_creation: Option<Arc<CreateTopic>>,
     /// How many standbys the targets were computed for.
@@ -104,7 +104,7 @@ pub struct Application {
     delayed_until_ms: Option<i64>,
 }
 
-impl Role {
+impl TaskRole {
     pub fn name(self) -> &'static str {
         match self {
             Self::Active => "active",
@@ -113,15 +113,15 @@ impl Role {
     }
 }
 
-impl Task {
-    pub fn in_role(self, role: Role) -> Duty {
-        Duty { task: self, role }
+impl StreamsTask {
+    pub fn in_role(self, role: TaskRole) -> AssignedTask {
+        AssignedTask { task: self, role }
     }
 }
 
-impl Kind for StreamThread {
-    type Item = Duty;
-    type Common = Application;
+impl GroupProtocolKind for StreamThread {
+    type Item = AssignedTask;
+    type Common = StreamsApplication;
     type Notes = ();
 
     fn stated_bytes(member: &StreamsMember) -> usize {
@@ -138,13 +138,13 @@ impl Kind for StreamThread {
         member.target.len().saturating_mul(192)
     }
 
-    fn common_bytes(application: &Application) -> usize {
+    fn common_bytes(application: &StreamsApplication) -> usize {
         application.topology.bytes()
     }
 
     /// A standby that has become active, or that is no longer wanted, needs no revocation to be harmless.
-    fn may_report(member: &StreamsMember, duty: Duty) -> bool {
-        duty.role == Role::Standby || member.held_since(duty).is_some()
+    fn may_report(member: &StreamsMember, duty: AssignedTask) -> bool {
+        duty.role == TaskRole::Standby || member.held_since(duty).is_some()
     }
 
     fn assign(draft: &mut Draft<'_>) -> bool {
@@ -185,7 +185,7 @@ impl StreamsGroup {
             let (topic, partition) = catalog.part(part)?;
             let reader = self.common.topology.reader_of(&topic.name)?;
             let subtopology = if is_in(Bug::OffsetFencedByPartitionNumber) { 0 } else { reader };
-            Some(Task { subtopology, partition }.in_role(Role::Active))
+            Some(StreamsTask { subtopology, partition }.in_role(TaskRole::Active))
         };
         self.may_commit_for(commit, claim, parts.map(duty))
     }

@@ -18,10 +18,10 @@
 use std::sync::Arc;
 
 use super::{
-    Application, Copartitioned, Duty, Endpoint, InternalTopic, Role, StatedTopology, StreamThread, StreamsGroup,
-    StreamsMember, Subtopology, Task, Topology,
+    AssignedTask, CopartitionedTopics, InternalTopic, QueryEndpoint, StatedTopology, StreamThread, StreamsApplication,
+    StreamsGroup, StreamsMember, StreamsTask, Subtopology, TaskRole, Topology,
 };
-use crate::fields::{Reader, Writer};
+use crate::fields::{RowReader, RowWriter};
 use crate::group::GroupRow;
 use crate::group::consumer::wrapped;
 use crate::group::epochs::{Held, RowChanges};
@@ -34,13 +34,13 @@ const MEMBER: &str = "m";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StreamsRow {
-    Head(Head),
+    Head(StreamsGroupRow),
     Topology(Arc<Topology>),
     Member(Box<StreamsMember>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Head {
+pub struct StreamsGroupRow {
     epoch: i32,
     endpoint_epoch: i32,
     standbys: u8,
@@ -48,9 +48,9 @@ pub struct Head {
 }
 
 impl StreamsGroup {
-    fn head(&self) -> Head {
-        let Application { endpoint_epoch, standbys, shutdown_by, .. } = &self.common;
-        Head {
+    fn head(&self) -> StreamsGroupRow {
+        let StreamsApplication { endpoint_epoch, standbys, shutdown_by, .. } = &self.common;
+        StreamsGroupRow {
             epoch: self.epoch,
             endpoint_epoch: *endpoint_epoch,
             standbys: *standbys,
@@ -80,7 +80,7 @@ impl StreamsGroup {
         let mut has_head = false;
         for stored in rows {
             match stored {
-                StreamsRow::Head(Head { epoch, endpoint_epoch, standbys, shutdown_by }) => {
+                StreamsRow::Head(StreamsGroupRow { epoch, endpoint_epoch, standbys, shutdown_by }) => {
                     has_head = *epoch == row.generation;
                     group.common.endpoint_epoch = *endpoint_epoch;
                     group.common.standbys = *standbys;
@@ -94,43 +94,43 @@ impl StreamsGroup {
     }
 }
 
-fn put_list<T>(out: &mut Writer, items: impl ExactSizeIterator<Item = T>, put: impl Fn(&mut Writer, T)) {
+fn put_list<T>(out: &mut RowWriter, items: impl ExactSizeIterator<Item = T>, put: impl Fn(&mut RowWriter, T)) {
     out.count(items.len());
     items.for_each(|item| put(out, item));
 }
 
 fn list<'a, T, All: FromIterator<T>>(
-    from: &mut Reader<'a>,
-    item: impl Fn(&mut Reader<'a>) -> Option<T>,
+    from: &mut RowReader<'a>,
+    item: impl Fn(&mut RowReader<'a>) -> Option<T>,
 ) -> Option<All> {
     (0..from.count()?).map(|_| item(from)).collect()
 }
 
-fn put_pairs(out: &mut Writer, pairs: &[(String, String)]) {
+fn put_pairs(out: &mut RowWriter, pairs: &[(String, String)]) {
     put_list(out, pairs.iter(), |out, (key, value)| _ = out.text(key).text(value));
 }
 
-fn pair(from: &mut Reader<'_>) -> Option<(String, String)> {
+fn pair(from: &mut RowReader<'_>) -> Option<(String, String)> {
     Some((from.text()?.to_owned(), from.text()?.to_owned()))
 }
 
-fn encode_head(head: &Head) -> Vec<u8> {
-    let mut out = Writer::versioned(VERSION);
+fn encode_head(head: &StreamsGroupRow) -> Vec<u8> {
+    let mut out = RowWriter::versioned(VERSION);
     out.i32(head.epoch).i32(head.endpoint_epoch).u8(head.standbys);
     out.optional_text(head.shutdown_by.as_ref().map(MemberId::as_str)).finish()
 }
 
 fn encode_topology(topology: &Topology) -> Vec<u8> {
-    let put_name = |out: &mut Writer, name: &TopicName| _ = out.text(name.as_str());
-    let put_topic = |out: &mut Writer, topic: &InternalTopic| {
+    let put_name = |out: &mut RowWriter, name: &TopicName| _ = out.text(name.as_str());
+    let put_topic = |out: &mut RowWriter, topic: &InternalTopic| {
         put_pairs(out.text(topic.name.as_str()).i32(topic.partitions).i16(topic.replication_factor), &topic.configs);
     };
-    let put_group = |out: &mut Writer, group: &Copartitioned| {
+    let put_group = |out: &mut RowWriter, group: &CopartitionedTopics| {
         for indexes in [&group.sources, &group.repartition_sources] {
             put_list(out, indexes.iter(), |out, index| _ = out.i16(*index));
         }
     };
-    let mut out = Writer::versioned(VERSION);
+    let mut out = RowWriter::versioned(VERSION);
     put_list(out.i32(topology.epoch), topology.subtopologies.iter(), |out, subtopology| {
         put_list(out.text(&subtopology.id), subtopology.sources.iter(), put_name);
         put_list(out, subtopology.repartition_sources.iter(), put_topic);
@@ -141,9 +141,9 @@ fn encode_topology(topology: &Topology) -> Vec<u8> {
     out.finish()
 }
 
-fn subtopology(from: &mut Reader<'_>) -> Option<Subtopology> {
-    let name = |from: &mut Reader<'_>| from.text().map(TopicName::from);
-    let topic = |from: &mut Reader<'_>| {
+fn subtopology(from: &mut RowReader<'_>) -> Option<Subtopology> {
+    let name = |from: &mut RowReader<'_>| from.text().map(TopicName::from);
+    let topic = |from: &mut RowReader<'_>| {
         Some(InternalTopic {
             name: name(from)?,
             partitions: from.i32()?,
@@ -151,8 +151,11 @@ fn subtopology(from: &mut Reader<'_>) -> Option<Subtopology> {
             configs: list(from, pair)?,
         })
     };
-    let group = |from: &mut Reader<'_>| {
-        Some(Copartitioned { sources: list(from, Reader::i16)?, repartition_sources: list(from, Reader::i16)? })
+    let group = |from: &mut RowReader<'_>| {
+        Some(CopartitionedTopics {
+            sources: list(from, RowReader::i16)?,
+            repartition_sources: list(from, RowReader::i16)?,
+        })
     };
     Some(Subtopology {
         id: from.text()?.to_owned(),
@@ -164,17 +167,17 @@ fn subtopology(from: &mut Reader<'_>) -> Option<Subtopology> {
     })
 }
 
-fn put_duty(out: &mut Writer, duty: &Duty) {
-    out.count(duty.task.subtopology).i32(duty.task.partition).u8(u8::from(duty.role == Role::Standby));
+fn put_duty(out: &mut RowWriter, duty: &AssignedTask) {
+    out.count(duty.task.subtopology).i32(duty.task.partition).u8(u8::from(duty.role == TaskRole::Standby));
 }
 
-fn duty(from: &mut Reader<'_>) -> Option<Duty> {
-    let task = Task { subtopology: usize::try_from(from.i32()?).ok()?, partition: from.i32()? };
-    Some(task.in_role(*[Role::Active, Role::Standby].get(usize::from(from.u8()?))?))
+fn duty(from: &mut RowReader<'_>) -> Option<AssignedTask> {
+    let task = StreamsTask { subtopology: usize::try_from(from.i32()?).ok()?, partition: from.i32()? };
+    Some(task.in_role(*[TaskRole::Active, TaskRole::Standby].get(usize::from(from.u8()?))?))
 }
 
 fn encode_member(member: &StreamsMember) -> Vec<u8> {
-    let mut out = Writer::versioned(VERSION);
+    let mut out = RowWriter::versioned(VERSION);
     out.optional_text(member.instance.as_ref().map(InstanceId::as_str)).optional_text(member.rack.as_deref());
     out.text(&member.client_id).text(&member.client_host);
     out.i32(member.session_timeout_ms).i32(member.rebalance_timeout_ms).i32(member.epoch).i32(member.previous_epoch);
@@ -193,10 +196,11 @@ fn encode_member(member: &StreamsMember) -> Vec<u8> {
     wrapped(out.finish())
 }
 
-fn member(id: MemberId, from: &mut Reader<'_>) -> Option<StreamsMember> {
-    let held = |from: &mut Reader<'_>| list::<_, Held<Duty>>(from, |from| Some((duty(from)?, from.i32()?)));
-    let endpoint =
-        |from: &mut Reader<'_>| Some(Endpoint { host: from.text()?.to_owned(), port: from.i32()?.try_into().ok()? });
+fn member(id: MemberId, from: &mut RowReader<'_>) -> Option<StreamsMember> {
+    let held = |from: &mut RowReader<'_>| list::<_, Held<AssignedTask>>(from, |from| Some((duty(from)?, from.i32()?)));
+    let endpoint = |from: &mut RowReader<'_>| {
+        Some(QueryEndpoint { host: from.text()?.to_owned(), port: from.i32()?.try_into().ok()? })
+    };
     Some(StreamsMember {
         id,
         instance: from.optional_text()?.map(InstanceId::from),
@@ -223,9 +227,9 @@ fn member(id: MemberId, from: &mut Reader<'_>) -> Option<StreamsMember> {
 impl StreamsRow {
     /// Decodes the unwrapped body of the row with this key. Returns `None` if it is damaged.
     pub(in crate::group) fn decode(key: &str, body: &[u8]) -> Option<Self> {
-        let from = &mut Reader::versioned(body, VERSION)?;
+        let from = &mut RowReader::versioned(body, VERSION)?;
         let row = match key {
-            HEAD => Self::Head(Head {
+            HEAD => Self::Head(StreamsGroupRow {
                 epoch: from.i32()?,
                 endpoint_epoch: from.i32()?,
                 standbys: from.u8()?,

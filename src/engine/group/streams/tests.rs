@@ -5,13 +5,13 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::catalog::Change;
+use crate::catalog::ConfigChange;
 use crate::coordinator::CoordinatorLimits;
 use crate::coordinator::rows::{RowKey, RowValue};
 use crate::dice::{Dice, seeds};
 use crate::group::consumer::MemberRow;
 use crate::group::consumer::tests::{Bench, CONFIG, SESSION_MS, claim, group};
-use crate::group::epochs::Sender;
+use crate::group::epochs::HeartbeatSender;
 
 /// Reads a topology such as `t>r; r3+c`. In a subtopology, `t` and `u` are sources, other characters are repartition
 /// topics with an optional count, `>` begins the sinks, `+` a changelog, and `=` joins all its inputs.
@@ -29,7 +29,7 @@ fn stated(text: &str) -> StatedTopology {
                 ">" => built.repartition_sinks.push(word[1..].into()),
                 "+" => built.changelogs.push(internal(&word[1..])),
                 "t" | "u" | "_" => built.sources.push(word.into()),
-                "=" => built.copartitioned.push(Copartitioned {
+                "=" => built.copartitioned.push(CopartitionedTopics {
                     sources: (0..).take(built.sources.len()).collect(),
                     repartition_sources: (0..).take(built.repartition_sources.len()).collect(),
                 }),
@@ -44,7 +44,7 @@ fn stated(text: &str) -> StatedTopology {
 /// A heartbeat that changes nothing. The first character of the member's name is its process.
 fn beat(member: &str, epoch: i32) -> StreamsRequest {
     StreamsRequest {
-        sender: Sender {
+        sender: HeartbeatSender {
             member: member.into(),
             epoch,
             instance: None,
@@ -62,7 +62,7 @@ fn beat(member: &str, epoch: i32) -> StreamsRequest {
         end_offsets: None,
         endpoint_epoch: 0,
         shuts_down: false,
-        creation: Creation::NotTried,
+        creation: TopicCreation::NotTried,
     }
 }
 
@@ -104,7 +104,7 @@ impl Bench {
             StreamsOutcome::Refused(error) => Err(error.refusal),
             StreamsOutcome::NeedsTopics(topics) => {
                 topics.iter().for_each(|topic| self.create(&topic.name, topic.partitions.unwrap()));
-                self.reply_to(StreamsRequest { creation: Creation::Tried(None), ..request })
+                self.reply_to(StreamsRequest { creation: TopicCreation::Tried(None), ..request })
             }
         }
     }
@@ -126,7 +126,7 @@ impl Bench {
     }
 
     fn set(&mut self, key: &str, value: &str) {
-        let change = Change::Keys(vec![(key.to_owned(), 0, Some(value.to_owned()))]);
+        let change = ConfigChange::Keys(vec![(key.to_owned(), 0, Some(value.to_owned()))]);
         self.state.alter_group_configs(&group(), &change, &CONFIG, false).unwrap();
         self.store(Default::default());
     }
@@ -261,7 +261,7 @@ fn after_a_failed_creation_a_heartbeat_asks_for_one_topic() {
         let topology = Some(Arc::new(Topology::checked(topology).unwrap()));
         let failed = |request| {
             let failure = CreationFailure { topic: failing.to_owned(), why: "No.".to_owned() };
-            StreamsRequest { creation: Creation::Tried(Some(failure)), ..request }
+            StreamsRequest { creation: TopicCreation::Tried(Some(failure)), ..request }
         };
         let mut bench = Bench::new(1);
         assert_eq!(bench.tells(failed(StreamsRequest { topology, ..joining("a", "t") })), "2:  [3]");
@@ -352,7 +352,7 @@ fn only_an_empty_group_takes_another_topology_or_type() {
 fn a_static_member_keeps_its_tasks_and_endpoints_are_sent_when_they_change() {
     let of_instance = |mut request: StreamsRequest| {
         request.sender.instance = Some("i".into());
-        StreamsRequest { endpoint: Some(Endpoint { host: "h".to_owned(), port: 1 }), ..request }
+        StreamsRequest { endpoint: Some(QueryEndpoint { host: "h".to_owned(), port: 1 }), ..request }
     };
     let mut bench = Bench::new(1);
     assert_eq!(bench.tells(of_instance(joining("a1", "t"))), "2: 0_0");
@@ -400,9 +400,10 @@ fn assignments_are_complete_even_and_sticky() {
     for seed in seeds(300) {
         let mut dice = Dice::new(seed);
         let count = i32::try_from(1 + dice.index(12)).unwrap();
-        let tasks: SortedSet<Task> =
-            (0..2).flat_map(|subtopology| (0..count).map(move |partition| Task { subtopology, partition })).collect();
-        let stateful: Vec<Task> = tasks.iter().copied().filter(|task| task.subtopology == 1).collect();
+        let tasks: SortedSet<StreamsTask> = (0..2)
+            .flat_map(|subtopology| (0..count).map(move |partition| StreamsTask { subtopology, partition }))
+            .collect();
+        let stateful: Vec<StreamsTask> = tasks.iter().copied().filter(|task| task.subtopology == 1).collect();
         let standbys = dice.index(3);
         let mut members: Vec<StreamsMember> = Vec::new();
         for _ in 0..12 {
@@ -413,8 +414,8 @@ fn assignments_are_complete_even_and_sticky() {
                 members.push(StreamsMember { own, ..StreamsMember::new("m".into()) });
             }
             let targets = assignor::assign(&members.iter().collect::<Vec<_>>(), &tasks, &stateful, standbys);
-            let active = |target: &SortedSet<Duty>| -> SortedSet<Duty> {
-                target.iter().filter(|duty| duty.role == Role::Active).copied().collect()
+            let active = |target: &SortedSet<AssignedTask>| -> SortedSet<AssignedTask> {
+                target.iter().filter(|duty| duty.role == TaskRole::Active).copied().collect()
             };
             for (member, target) in members.iter_mut().zip(targets) {
                 let (before, after) = (active(&member.target), active(&target));
@@ -427,9 +428,9 @@ fn assignments_are_complete_even_and_sticky() {
             for task in &tasks {
                 let holders = |role| members.iter().filter(move |member| member.target.contains(&task.in_role(role)));
                 let copies = if task.subtopology == 1 { standbys.min(processes.len() - 1) } else { 0 };
-                let all = holders(Role::Active).chain(holders(Role::Standby));
+                let all = holders(TaskRole::Active).chain(holders(TaskRole::Standby));
                 let apart: SortedSet<&str> = all.map(|member| &*member.own.process).collect();
-                let found = (holders(Role::Active).count(), holders(Role::Standby).count(), apart.len());
+                let found = (holders(TaskRole::Active).count(), holders(TaskRole::Standby).count(), apart.len());
                 assert_eq!(found, (1, copies, 1 + copies), "G-805, seed {seed}");
             }
         }

@@ -21,7 +21,7 @@ pub struct InternalTopic {
 
 /// Inputs that must have one number of partitions, by their positions in the subtopology's lists.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Copartitioned {
+pub struct CopartitionedTopics {
     pub sources: Vec<i16>,
     pub repartition_sources: Vec<i16>,
 }
@@ -33,7 +33,7 @@ pub struct Subtopology {
     pub repartition_sources: Vec<InternalTopic>,
     pub repartition_sinks: Vec<TopicName>,
     pub changelogs: Vec<InternalTopic>,
-    pub copartitioned: Vec<Copartitioned>,
+    pub copartitioned: Vec<CopartitionedTopics>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -99,7 +99,7 @@ impl Subtopology {
         }
         let are_within =
             |indexes: &[i16], count| indexes.iter().all(|at| usize::try_from(*at).is_ok_and(|at| at < count));
-        let is_valid = |group: &Copartitioned| {
+        let is_valid = |group: &CopartitionedTopics| {
             are_within(&group.sources, self.sources.len())
                 && are_within(&group.repartition_sources, self.repartition_sources.len())
         };
@@ -111,7 +111,7 @@ impl Subtopology {
 
     /// Returns the names in each co-partition group.
     fn joined_topics(&self) -> SortedSet<Vec<TopicName>> {
-        let names = |group: &Copartitioned| {
+        let names = |group: &CopartitionedTopics| {
             let sources = at_indexes(&self.sources, &group.sources);
             let internal = at_indexes(&self.repartition_sources, &group.repartition_sources);
             let names: SortedSet<&TopicName> = sources.chain(internal.map(|topic| &topic.name)).collect();
@@ -124,7 +124,7 @@ impl Subtopology {
     fn bytes(&self) -> usize {
         let names = self.topics().map(|name| name.as_str().len().saturating_mul(3).saturating_add(320));
         let internal = self.repartition_sources.iter().chain(&self.changelogs);
-        let indexes = |group: &Copartitioned| group.sources.len().saturating_add(group.repartition_sources.len());
+        let indexes = |group: &CopartitionedTopics| group.sources.len().saturating_add(group.repartition_sources.len());
         let groups = self.copartitioned.iter().map(|group| indexes(group).saturating_mul(4).saturating_add(128));
         let own = self.id.len().saturating_mul(2).saturating_add(256);
         names.chain(internal.map(|topic| pairs_bytes(&topic.configs))).chain(groups).fold(own, usize::saturating_add)

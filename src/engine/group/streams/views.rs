@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{ASSIGNOR, Duty, Endpoint, Layout, NotReady, Role, STREAMS, StreamsGroup, StreamsMember, Task, Topology};
+use super::{
+    ASSIGNOR, AssignedTask, NotReady, QueryEndpoint, STREAMS, StreamsGroup, StreamsMember, StreamsTask, TaskLayout,
+    TaskRole, Topology,
+};
 use crate::catalog::Catalog;
 use crate::group::consumer::{by_topic, encode_assignment};
 use crate::group::{GroupDescription, MemberDescription};
@@ -48,7 +51,7 @@ pub fn changelog_lag(offset: Option<i64>, end: Option<i64>) -> Option<i64> {
 }
 
 impl StreamsMember {
-    pub fn changelog_lag(&self, task: Task) -> Option<i64> {
+    pub fn changelog_lag(&self, task: StreamsTask) -> Option<i64> {
         changelog_lag(self.own.offsets.get(&task).copied(), self.own.end_offsets.get(&task).copied())
     }
 }
@@ -58,7 +61,7 @@ impl StreamsGroup {
         &self.common.topology
     }
 
-    pub fn layout(&self) -> &Layout {
+    pub fn layout(&self) -> &TaskLayout {
         &self.common.layout
     }
 
@@ -71,14 +74,14 @@ impl StreamsGroup {
         self.common.layout.not_ready.as_ref().filter(|_| !self.is_empty())
     }
 
-    pub fn is_stateful(&self, task: Task) -> bool {
+    pub fn is_stateful(&self, task: StreamsTask) -> bool {
         self.topology().subtopologies.get(task.subtopology).is_some_and(|subtopology| subtopology.is_stateful())
     }
 
     pub fn counts(&self) -> TaskCounts {
         let mut counts = TaskCounts { not_ready: self.not_ready().map(NotReady::reason), ..TaskCounts::default() };
         for (member, duty) in self.members().flat_map(|member| member.held().map(move |duty| (member, duty))) {
-            if duty.role == Role::Active {
+            if duty.role == TaskRole::Active {
                 counts.active = counts.active.saturating_add(1);
             } else {
                 counts.standby = counts.standby.saturating_add(1);
@@ -107,21 +110,21 @@ impl StreamsGroup {
     #[must_use]
     pub(crate) fn seen_with(&self, catalog: &Catalog) -> Self {
         let mut group = self.clone();
-        group.common.layout = Arc::new(Layout::of(self.topology(), catalog));
+        group.common.layout = Arc::new(TaskLayout::of(self.topology(), catalog));
         group
     }
 
     /// Returns a task's name as Kafka Streams logs it, such as `0_3`.
-    pub fn task_name(&self, task: Task) -> String {
+    pub fn task_name(&self, task: StreamsTask) -> String {
         let id = self.topology().subtopologies.get(task.subtopology).map_or("", |subtopology| &subtopology.id);
         format!("{id}_{}", task.partition)
     }
 
-    pub fn lists<'a>(&self, duties: impl Iterator<Item = &'a Duty>) -> TaskLists {
-        let duties: SortedSet<&Duty> = duties.collect();
+    pub fn lists<'a>(&self, duties: impl Iterator<Item = &'a AssignedTask>) -> TaskLists {
+        let duties: SortedSet<&AssignedTask> = duties.collect();
         let list = |role| {
             let mut list: Vec<TaskIds> = Vec::new();
-            for Duty { task, .. } in duties.iter().filter(|duty| duty.role == role) {
+            for AssignedTask { task, .. } in duties.iter().filter(|duty| duty.role == role) {
                 let Some(subtopology) = self.topology().subtopologies.get(task.subtopology) else { continue };
                 match list.last_mut().filter(|last| last.subtopology == subtopology.id) {
                     Some(last) => last.partitions.push(task.partition),
@@ -132,17 +135,17 @@ impl StreamsGroup {
             }
             list
         };
-        TaskLists { active: list(Role::Active), standby: list(Role::Standby) }
+        TaskLists { active: list(TaskRole::Active), standby: list(TaskRole::Standby) }
     }
 
     /// The threads of a process share an endpoint, and so one entry.
-    pub fn endpoints(&self) -> SortedMap<&Endpoint, EndpointPartitions> {
-        let mut all: SortedMap<&Endpoint, EndpointPartitions> = SortedMap::new();
+    pub fn endpoints(&self) -> SortedMap<&QueryEndpoint, EndpointPartitions> {
+        let mut all: SortedMap<&QueryEndpoint, EndpointPartitions> = SortedMap::new();
         for member in self.members() {
             let Some(endpoint) = &member.own.endpoint else { continue };
             let served = all.entry(endpoint).or_default();
-            for Duty { task, role } in member.assigned.keys() {
-                let topics = if *role == Role::Active { &mut served.active } else { &mut served.standby };
+            for AssignedTask { task, role } in member.assigned.keys() {
+                let topics = if *role == TaskRole::Active { &mut served.active } else { &mut served.standby };
                 for topic in self.layout().inputs_of(*task) {
                     topics.entry(topic.clone()).or_default().insert(task.partition);
                 }
@@ -154,8 +157,8 @@ impl StreamsGroup {
     /// Describes it in the terms of a classic group, with the partitions of the active tasks.
     pub(crate) fn describe_as_classic(&self, catalog: &Catalog) -> GroupDescription {
         let describe = |member: &StreamsMember| {
-            let active = member.assigned.keys().filter(|duty| duty.role == Role::Active);
-            let parts_of = |duty: &Duty| {
+            let active = member.assigned.keys().filter(|duty| duty.role == TaskRole::Active);
+            let parts_of = |duty: &AssignedTask| {
                 let task = duty.task;
                 self.layout().inputs_of(task).filter_map(move |topic| catalog.part_id(topic.as_str(), task.partition))
             };

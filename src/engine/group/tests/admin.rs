@@ -41,7 +41,7 @@ fn describing() {
         assert_eq!((&a.metadata[..], &a.assignment[..]), (metadata.as_bytes(), assignment.as_bytes()), "{state}");
         assert_eq!(described.members[1].instance, instance("ib"));
     }
-    let simple = Group::new(Now::default()).describe();
+    let simple = ClassicGroup::new(Now::default()).describe();
     let nothing = (String::new(), String::new());
     assert_eq!((simple.state, (simple.protocol_type, simple.protocol)), ("Empty", nothing), "G-464");
     assert_eq!(Bench::left().group.describe().protocol_type, "consumer", "O-652");
@@ -51,17 +51,17 @@ fn describing() {
 #[rustfmt::skip] // a table is read by its lines
 fn subscriptions() {
     // G-467, G-492.
-    let topics = |names: &[&str]| Subscription::Topics(names.iter().map(|t| TopicName::from(*t)).collect());
+    let topics = |names: &[&str]| GroupSubscription::Topics(names.iter().map(|t| TopicName::from(*t)).collect());
     let huge_count = Bytes::from_static(&[0, 1, 0x7f, 0xff, 0xff, 0xff, 0, 1, b't']);
     for (rule, kind, metadata, expected) in [
         ("topics", "consumer", metadata(&["t", "u"]), topics(&["t", "u"])),
         ("no topic", "consumer", metadata(&[]), topics(&[])),
-        ("not a consumer", "connect", metadata(&["t"]), Subscription::Unknown),
-        ("no bytes", "consumer", Bytes::new(), Subscription::Unknown),
-        ("a count beyond the bytes", "consumer", huge_count, Subscription::Unknown),
-        ("a null array", "consumer", Bytes::from_static(&[0, 0, 255, 255, 255, 255]), Subscription::Unknown),
-        ("a null name", "consumer", Bytes::from_static(&[0, 0, 0, 0, 0, 1, 255, 255]), Subscription::Unknown),
-        ("no text", "consumer", Bytes::from_static(&[0, 0, 0, 0, 0, 1, 0, 1, 0xff]), Subscription::Unknown),
+        ("not a consumer", "connect", metadata(&["t"]), GroupSubscription::Unknown),
+        ("no bytes", "consumer", Bytes::new(), GroupSubscription::Unknown),
+        ("a count beyond the bytes", "consumer", huge_count, GroupSubscription::Unknown),
+        ("a null array", "consumer", Bytes::from_static(&[0, 0, 255, 255, 255, 255]), GroupSubscription::Unknown),
+        ("a null name", "consumer", Bytes::from_static(&[0, 0, 0, 0, 0, 1, 255, 255]), GroupSubscription::Unknown),
+        ("no text", "consumer", Bytes::from_static(&[0, 0, 0, 0, 0, 1, 0, 1, 0xff]), GroupSubscription::Unknown),
     ] {
         let bench = reading(kind, metadata);
         assert_eq!(bench.group.subscription(), expected, "G-467 {rule}");
@@ -85,7 +85,7 @@ fn expiry_of_offsets() {
     // Committed at 0 by the group's clock; "r" is the retention. A Stable group reads "t".
     let base = Bench::empty().now.wall_ms;
     let stable = |kind: &str| reading(kind, metadata(&["t"])).group;
-    let simple = Group::new(Bench::empty().now);
+    let simple = ClassicGroup::new(Bench::empty().now);
     let mut left = reading("consumer", metadata(&["t"]));
     left.leave(&[("a", "")]);
     let emptied_ms = left.now.wall_ms;
@@ -157,7 +157,7 @@ fn restart() {
     assert_eq!(bench.group.generation, 2);
     let row = GroupRow::decode(&bench.group.row().encode()).expect("a row");
     bench.now.mono_ms = 5;
-    bench.group = Group::from_row(row, &bench.settings, bench.now);
+    bench.group = ClassicGroup::from_row(row, &bench.settings, bench.now);
     check_invariants(&bench.group);
     assert_eq!((bench.group.state_name(), bench.group.generation), ("Stable", 1));
     assert_eq!(bench.heartbeat(&claim(2, "a", "")), Err(Refusal::IllegalGeneration));
@@ -172,8 +172,8 @@ fn restart() {
     assert_eq!(bench.group.state_name(), "Empty");
 
     let left = Bench::left();
-    let found = Group::from_row((**left.group.row()).clone(), &left.settings, left.now);
-    assert_eq!(found, Group { rebalances: [None; 3], ..left.group });
+    let found = ClassicGroup::from_row((**left.group.row()).clone(), &left.settings, left.now);
+    assert_eq!(found, ClassicGroup { rebalances: [None; 3], ..left.group });
     assert_eq!(found.deadline(), None);
 }
 
@@ -183,7 +183,7 @@ fn a_loaded_group_that_is_too_big_rebalances() {
     let bench = Bench::in_state("Stable");
     let settings = GroupConfig { max_size: 1, ..bench.settings };
     let mut bench = Bench { settings, ..bench };
-    bench.group = Group::from_row((**bench.group.row()).clone(), &settings, bench.now);
+    bench.group = ClassicGroup::from_row((**bench.group.row()).clone(), &settings, bench.now);
     assert_eq!(bench.group.state_name(), "PreparingRebalance");
     let (b, a) = (bench.join(&again("b")), bench.join(&again("a")));
     assert_eq!((bench.outcome(b).as_str(), bench.outcome(a).as_str()), ("ok", "GroupMaxSizeReached"));
@@ -225,7 +225,7 @@ fn damaged_rows_are_refused() {
             let mut damaged = row.clone();
             damaged[at] ^= 1 << bit;
             if let Some(read) = GroupRow::decode(&damaged) {
-                check_invariants(&Group::from_row(read, &settings(), Now::default()));
+                check_invariants(&ClassicGroup::from_row(read, &settings(), Now::default()));
             }
         }
     }

@@ -105,7 +105,8 @@ fn leaving_refuses_parked_requests() {
 #[test]
 fn departures_report_member_reason_and_idle_time() {
     let result = |bench: &Bench| -> Vec<(String, DepartureReason, i64, usize)> {
-        let row = |d: &Departure| (d.member.id.as_str().to_owned(), d.reason.clone(), d.silent_ms, d.members_left);
+        let row =
+            |d: &MemberDeparture| (d.member.id.as_str().to_owned(), d.reason.clone(), d.silent_ms, d.members_left);
         bench.departures.iter().map(row).collect()
     };
     let members = [("a", ""), ("b", "")];

@@ -88,20 +88,20 @@ fn sync_of(claim: MemberClaim, assignments: &[(&str, &str)]) -> SyncRequest {
 /// A group with a clock and all of its replies so far.
 #[derive(Clone)]
 struct Bench {
-    group: Group,
+    group: ClassicGroup,
     settings: GroupConfig,
     now: Now,
     replies: u64,
     answers: SortedMap<ReplyTo, GroupReply>,
     /// Whether the last step changed the durable row.
     stored: bool,
-    departures: Vec<Departure>,
+    departures: Vec<MemberDeparture>,
 }
 
 impl Bench {
     fn empty() -> Self {
         let now = Now { mono_ms: 1000, wall_ms: 1_700_000_000_000 };
-        let (group, settings) = (Group::new(now), settings());
+        let (group, settings) = (ClassicGroup::new(now), settings());
         Self { group, settings, now, replies: 0, answers: SortedMap::new(), stored: false, departures: Vec::new() }
     }
 
@@ -116,7 +116,8 @@ impl Bench {
         assert!(step.next.generation >= self.group.generation, "the generation fell");
         // A static member that came back under another id is not gone.
         let replaced = |i: &InstanceId| step.next.roster.holder(i).is_some();
-        let left = |m: &&Arc<Member>| !step.next.roster.contains(&m.id) && !m.instance.as_ref().is_some_and(replaced);
+        let left =
+            |m: &&Arc<ClassicMember>| !step.next.roster.contains(&m.id) && !m.instance.as_ref().is_some_and(replaced);
         let gone: SortedSet<&MemberId> = self.group.roster.iter().filter(left).map(|m| &m.id).collect();
         let result: SortedSet<&MemberId> = step.departures.iter().map(|departure| &departure.member.id).collect();
         assert_eq!(result, gone, "departures differ from the removed members");
@@ -290,7 +291,7 @@ impl Bench {
 }
 
 /// Checks the invariants of every group (V-1202).
-fn check_invariants(group: &Group) {
+fn check_invariants(group: &ClassicGroup) {
     let ids: SortedSet<MemberId> = group.roster.ids().keys().cloned().collect();
     assert!(
         group.sessions.len() == ids.len() && ids.iter().all(|id| group.sessions.get(id).is_some()),

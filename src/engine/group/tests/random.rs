@@ -120,7 +120,7 @@ fn random_histories() {
         generations += clients.bench.group.generation;
         // A group that is restored from its row must also become empty on its own.
         let row = (**half_way.group.row()).clone();
-        clients.bench.group = Group::from_row(row, &half_way.settings, clients.bench.now);
+        clients.bench.group = ClassicGroup::from_row(row, &half_way.settings, clients.bench.now);
         clients.run_out();
         assert!(clients.bench.group.is_removable(), "seed {seed}");
     }

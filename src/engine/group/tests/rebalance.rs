@@ -1,6 +1,6 @@
 use super::*;
 
-fn names(group: &Group) -> Vec<String> {
+fn names(group: &ClassicGroup) -> Vec<String> {
     group.roster.iter().map(|m| m.id.to_string()).collect()
 }
 

@@ -41,7 +41,7 @@ fn quick_restarts_do_not_overtake_a_new_directory() {
 
 #[test]
 fn unused_incarnations_are_recognized() {
-    let range = |first, last| Range { first, last };
+    let range = |first, last| IncarnationRange { first, last };
     let known = |starts: &Incarnations| -> Vec<i32> { (-1..30).filter(|number| starts.contains(*number)).collect() };
     let starts = Incarnations { this: 25, earlier: Arc::new([range(0, 3), range(10, 10), range(20, 22)]) };
     assert_eq!(known(&starts), [0, 1, 2, 3, 10, 20, 21, 22, 25]);
@@ -53,7 +53,7 @@ fn unused_incarnations_are_recognized() {
 /// Each case has the stored ranges, the previous incarnation and the expected new ranges.
 #[test]
 fn numbers_are_kept_as_ranges() {
-    let range = |first, last| Range { first, last };
+    let range = |first, last| IncarnationRange { first, last };
     for (stored, before, want) in [
         (vec![], None, vec![range(NUMBER, NUMBER)]),
         (vec![], Some(7), vec![range(0, 7), range(NUMBER, NUMBER)]),

@@ -4,7 +4,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn check<E: Entry + PartialEq + std::fmt::Debug>(rule: &str, entry: E, vector: &str) {
+fn check<E: IndexEntry + PartialEq + std::fmt::Debug>(rule: &str, entry: E, vector: &str) {
     let mut bytes = Vec::new();
     entry.encode(&mut bytes);
     assert_eq!(hex(&bytes), vector.replace(' ', ""), "{rule}");
@@ -15,7 +15,7 @@ fn check<E: Entry + PartialEq + std::fmt::Debug>(rule: &str, entry: E, vector: &
 
 #[test]
 fn entries_are_kafkas_bytes() {
-    let aborted = |producer_id, first_offset, last_offset, last_stable_offset| Aborted {
+    let aborted = |producer_id, first_offset, last_offset, last_stable_offset| AbortedTxn {
         producer_id,
         first_offset,
         last_offset,
@@ -43,12 +43,12 @@ fn entries_are_kafkas_bytes() {
 fn an_unknown_transaction_index_version_is_rejected() {
     let mut bytes = vec![0; 34];
     bytes[1] = 1;
-    assert_eq!(Aborted::decode(&bytes), None);
+    assert_eq!(AbortedTxn::decode(&bytes), None);
 }
 
 #[test]
 fn only_overlapping_aborts_are_reported() {
-    let entry = Aborted { producer_id: 1, first_offset: 10, last_offset: 20, last_stable_offset: 15 };
+    let entry = AbortedTxn { producer_id: 1, first_offset: 10, last_offset: 20, last_stable_offset: 15 };
     for (from, upper, touches, ends) in [
         (0, 10, false, true),
         (0, 11, true, true),

@@ -11,7 +11,7 @@ fn check(rule: &str, retention: (Option<i64>, Option<u64>), segments: &[(u64, i6
         .map(|(n, (bytes, _))| SegmentSpan { base: n * 10, end: n * 10 + 10, bytes: *bytes })
         .collect();
     let mut time_of = |at: usize| Ok::<_, ()>(segments[at].1);
-    let count = Retention { age_ms, bytes }.expired(&extents, limit, 1_000, &mut time_of);
+    let count = RetentionLimits { age_ms, bytes }.expired(&extents, limit, 1_000, &mut time_of);
     assert_eq!(count, Ok(expected), "{rule}: {retention:?} of {segments:?} below {limit}");
 }
 
@@ -56,7 +56,7 @@ fn timestamps_are_read_only_when_needed() {
         asked.push(at);
         if at == 3 { Err("unreadable") } else { Ok(if at == 2 { 1_000 } else { 0 }) }
     };
-    let retention = Retention { age_ms: Some(10), bytes: Some(3) };
+    let retention = RetentionLimits { age_ms: Some(10), bytes: Some(3) };
     assert_eq!(retention.expired(&extents, Offset::MAX, 1_000, &mut time_of), Ok(2));
     assert_eq!(asked, [1, 2], "the first expires by size");
     let mut never = |_: usize| Err("unreadable");
@@ -77,7 +77,7 @@ fn retention_needs_the_delete_policy() {
         let given = given.iter().copied().chain([("cleanup.policy", policy)]);
         let given: Vec<_> = given.map(|(key, value)| (key.to_owned(), Some(value.to_owned()))).collect();
         let settings = TopicSettings::of(&given, &BrokerLevels::default()).unwrap();
-        let retention = Retention::of(&settings.in_effect(&BrokerLevels::default()));
+        let retention = RetentionLimits::of(&settings.in_effect(&BrokerLevels::default()));
         assert_eq!(retention.map(|r| (r.age_ms, r.bytes)), expected, "A-331 {policy:?} {given:?}");
     }
 }

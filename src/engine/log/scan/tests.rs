@@ -22,7 +22,7 @@ fn sealed(base_offset: Offset, leader_epoch: i32, records: i32, payload: &[u8]) 
     bytes
 }
 
-const START: Expected = Expected { next_offset: 7, leader_epoch: 3 };
+const START: ExpectedBatch = ExpectedBatch { next_offset: 7, leader_epoch: 3 };
 
 /// The result of [`scan`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,18 +32,18 @@ struct Scanned {
     /// The offset after them.
     next_offset: Offset,
     /// The first flaw, if the end was not reached.
-    flaw: Option<Flaw>,
-    verdict: Verdict,
+    flaw: Option<BatchFlaw>,
+    verdict: TailVerdict,
 }
 
 /// Scans a segment's tail in memory. `bytes` is everything after the synced position.
-fn scan(bytes: &[u8], start: Expected, witness: Offset) -> Scanned {
+fn scan(bytes: &[u8], start: ExpectedBatch, witness: Offset) -> Scanned {
     let (mut at, mut expected, mut flaw) = (0_usize, start, None);
     while let Some(rest) = bytes.get(at..).filter(|rest| !rest.is_empty()) {
         match check_batch(rest, expected) {
             Ok((header, size)) => {
                 at = at.saturating_add(size);
-                expected = Expected::after(&header);
+                expected = ExpectedBatch::after(&header);
             }
             Err(found) => {
                 flaw = Some(found);
@@ -83,10 +83,10 @@ fn a_torn_tail_at_every_cut() {
             _ => (0, 7),
         };
         assert_eq!((found.sound_bytes, found.next_offset), (sound, next), "cut at {cut}");
-        let verdict = if sound == cut { Verdict::Sound } else { Verdict::TornTail };
+        let verdict = if sound == cut { TailVerdict::Sound } else { TailVerdict::TornTail };
         assert_eq!(found.verdict, verdict, "2.4: cut at {cut}");
         if next < 10 {
-            assert_eq!(scan(&whole[..cut], START, 10).verdict, Verdict::Damage, "2.4 witness: cut at {cut}");
+            assert_eq!(scan(&whole[..cut], START, 10).verdict, TailVerdict::Damage, "2.4 witness: cut at {cut}");
         }
     }
 }
@@ -103,9 +103,9 @@ fn every_flipped_bit_is_noticed() {
         let in_epoch = (first.len() + 12..first.len() + 16).contains(&(bit / 8));
         let raised = i32::from_be_bytes(bytes[first.len() + 12..first.len() + 16].try_into().unwrap()) >= 3;
         if in_epoch && raised {
-            assert_eq!(found.verdict, Verdict::Sound, "bit {bit}");
+            assert_eq!(found.verdict, TailVerdict::Sound, "bit {bit}");
         } else {
-            assert_eq!((found.sound_bytes, found.verdict), (first.len(), Verdict::TornTail), "bit {bit}");
+            assert_eq!((found.sound_bytes, found.verdict), (first.len(), TailVerdict::TornTail), "bit {bit}");
         }
     }
 }
@@ -119,17 +119,17 @@ fn flawed_batches_are_rejected() {
         bytes
     };
     for (bytes, flaw) in [
-        (good[..60].to_vec(), Flaw::ShortHeader),
-        (good[..61].to_vec(), Flaw::ShortBatch),
-        (changed(8, 0x80), Flaw::BadLength),
-        (changed(11, 48), Flaw::BadLength),
-        (changed(16, 1), Flaw::BadMagic),
-        (sealed(8, 3, 2, b""), Flaw::WrongOffset),
-        (sealed(6, 3, 2, b""), Flaw::WrongOffset),
-        (sealed(7, 2, 2, b""), Flaw::FallingEpoch),
-        (sealed(7, 3, 0, b""), Flaw::BadCount),
-        (changed(61, 0), Flaw::BadChecksum),
-        (vec![0; 100], Flaw::BadLength),
+        (good[..60].to_vec(), BatchFlaw::ShortHeader),
+        (good[..61].to_vec(), BatchFlaw::ShortBatch),
+        (changed(8, 0x80), BatchFlaw::BadLength),
+        (changed(11, 48), BatchFlaw::BadLength),
+        (changed(16, 1), BatchFlaw::BadMagic),
+        (sealed(8, 3, 2, b""), BatchFlaw::WrongOffset),
+        (sealed(6, 3, 2, b""), BatchFlaw::WrongOffset),
+        (sealed(7, 2, 2, b""), BatchFlaw::FallingEpoch),
+        (sealed(7, 3, 0, b""), BatchFlaw::BadCount),
+        (changed(61, 0), BatchFlaw::BadChecksum),
+        (vec![0; 100], BatchFlaw::BadLength),
     ] {
         assert_eq!(scan(&bytes, START, 0).flaw, Some(flaw));
     }
@@ -140,7 +140,7 @@ fn sound_batches_after_a_flaw_are_a_hole() {
     let lost = vec![0; 80];
     let later = sealed(20, 3, 2, b"later");
     let old = sealed(3, 3, 2, b"from an earlier life");
-    for (rest, verdict) in [(&later, Verdict::Hole), (&old, Verdict::TornTail)] {
+    for (rest, verdict) in [(&later, TailVerdict::Hole), (&old, TailVerdict::TornTail)] {
         let bytes = [sealed(7, 3, 2, b""), lost.clone(), rest.clone()].concat();
         let found = scan(&bytes, START, 0);
         assert_eq!((found.sound_bytes, found.verdict), (61, verdict), "2.4");
@@ -152,5 +152,5 @@ fn hostile_bytes_end_the_search() {
     let mut fake = sealed(20, 3, 2, b"");
     fake[17] ^= 1;
     let bytes = [vec![0; 61], fake.repeat(2000), sealed(30, 3, 1, b"")].concat();
-    assert_eq!(scan(&bytes, START, 0).verdict, Verdict::TornTail, "after {MAX_CANDIDATES} candidates");
+    assert_eq!(scan(&bytes, START, 0).verdict, TailVerdict::TornTail, "after {MAX_CANDIDATES} candidates");
 }

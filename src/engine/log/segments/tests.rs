@@ -9,8 +9,8 @@ const SETTINGS: SegmentSettings = SegmentSettings {
     segment_ms: 60_000,
 };
 
-fn batch(base_offset: Offset, records: i32, max_timestamp: i64) -> Header {
-    Header {
+fn batch(base_offset: Offset, records: i32, max_timestamp: i64) -> BatchHeader {
+    BatchHeader {
         base_offset,
         batch_length: 88,
         leader_epoch: 0,
@@ -64,7 +64,7 @@ fn when_a_batch_starts_a_new_segment() {
     let full = SegmentStats { bytes: 900, first_timestamp: Some(1000), ..SegmentStats::empty(0, 5000) };
     let untimed = SegmentStats { first_timestamp: None, ..full };
     let mut line = 0;
-    let mut check = |growth: SegmentStats, header: Header, size: u64, now_ms: i64, rolls: bool| {
+    let mut check = |growth: SegmentStats, header: BatchHeader, size: u64, now_ms: i64, rolls: bool| {
         line += 1;
         assert_eq!(growth.must_roll(&header, size, &SETTINGS, now_ms), rolls, "line {line}");
     };

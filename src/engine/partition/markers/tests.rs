@@ -1,11 +1,11 @@
 use super::*;
-use crate::batch::Header;
+use crate::batch::BatchHeader;
 use crate::partition::tests::{Sent, give, header, now};
 use crate::{Epoch, TransactionalId};
 
 const P: i64 = 1000;
 
-fn sent(epoch: Epoch, sequence: i32, txn: Option<&'static str>) -> Header {
+fn sent(epoch: Epoch, sequence: i32, txn: Option<&'static str>) -> BatchHeader {
     header(&Sent { id: P, epoch, sequence, count: 5, txn })
 }
 
@@ -19,8 +19,8 @@ enum Known {
     Open(Epoch),
 }
 
-fn partition(known: Known) -> Partition {
-    let mut partition = Partition::new(0, 0);
+fn partition(known: Known) -> PartitionState {
+    let mut partition = PartitionState::new(0, 0);
     match known {
         Known::Nothing => {}
         Known::Idle(epoch) => {
@@ -37,7 +37,7 @@ fn partition(known: Known) -> Partition {
 }
 
 /// Like `partition`, but without a grant.
-fn orphaned(known: Known) -> Partition {
+fn orphaned(known: Known) -> PartitionState {
     let mut partition = partition(known);
     partition.grants.close(Producer { id: P, epoch: 0 }, Some(1));
     partition

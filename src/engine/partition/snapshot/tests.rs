@@ -13,9 +13,9 @@ const TWO: &str = "0001f4cf7ee7000000020000
 /// T-711, T-712 R: two batches of one producer survive a round trip byte for byte.
 #[test]
 fn golden() {
-    assert_eq!(Partition::new(0, 0).snapshot(), hex("0001 48674bc7 00000000"));
-    assert_eq!(Partition::new(0, 0).snapshot().len(), EMPTY_SNAPSHOT_BYTES);
-    let mut partition = Partition::new(0, 34);
+    assert_eq!(PartitionState::new(0, 0).snapshot(), hex("0001 48674bc7 00000000"));
+    assert_eq!(PartitionState::new(0, 0).snapshot().len(), EMPTY_SNAPSHOT_BYTES);
+    let mut partition = PartitionState::new(0, 34);
     let bytes = hex(TWO);
     if decode(&bytes).is_err() {
         panic!("the sample has {} bytes: {:?}", bytes.len(), decode(&bytes));
@@ -56,7 +56,7 @@ fn invalid() {
         ),
     ];
     for (name, bytes, wanted) in lines {
-        let mut partition = Partition::new(0, 0);
+        let mut partition = PartitionState::new(0, 0);
         let before = partition.snapshot();
         assert_eq!(partition.restore(bytes, now(0)), *wanted, "{name}");
         assert!(wanted.is_ok() || partition.snapshot() == before, "{name}");
@@ -71,7 +71,7 @@ proptest::proptest! {
             let crc = crc32c::crc32c(&bytes[6..]);
             bytes[2..6].copy_from_slice(&crc.to_be_bytes());
         }
-        let mut partition = Partition::new(0, 0);
+        let mut partition = PartitionState::new(0, 0);
         if partition.restore(&bytes, now(0)).is_ok() {
             let once = partition.snapshot();
             partition.restore(&once, now(0)).unwrap();

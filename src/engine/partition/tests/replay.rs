@@ -1,42 +1,42 @@
-use crate::batch::marker::Marker;
+use crate::batch::marker::TxnMarker;
 use crate::batch::samples;
-use crate::batch::{Header, marker};
+use crate::batch::{BatchHeader, marker};
 use crate::partition::TxnProtocol;
 use crate::partition::tests::{Expected, Sent, answer, header, now};
-use crate::partition::{Aborted, Grant, MarkerRequest, MarkerStep, OpenTransaction, Partition};
+use crate::partition::{AbortedTxn, MarkerRequest, MarkerStep, OpenTransaction, PartitionState, WriteGrant};
 use crate::{Epoch, Now, Offset, Outcome, Producer, TransactionalId};
 use proptest::prelude::*;
 
 /// Each entry has a batch's header, the marker's bytes if it is one, and when it arrived.
-type Log = Vec<(Header, Option<Vec<u8>>, Now)>;
+type Log = Vec<(BatchHeader, Option<Vec<u8>>, Now)>;
 
-fn replayed(log: &Log, from: Partition) -> (Partition, Vec<Aborted>) {
+fn replayed(log: &Log, from: PartitionState) -> (PartitionState, Vec<AbortedTxn>) {
     let mut partition = from;
     let aborted =
         log.iter().filter_map(|(header, control, now)| partition.replay(header, control.as_deref(), *now)).collect();
     (partition, aborted)
 }
 
-fn seen(partition: &Partition) -> (Vec<u8>, Offset, Option<Offset>, Vec<OpenTransaction>) {
+fn seen(partition: &PartitionState) -> (Vec<u8>, Offset, Option<Offset>, Vec<OpenTransaction>) {
     let open = partition.open_transactions().collect();
     (partition.snapshot(), partition.log_end(), partition.first_unstable(), open)
 }
 
-fn data(offset: Offset, epoch: Epoch, sequence: i32, count: i32) -> Header {
+fn data(offset: Offset, epoch: Epoch, sequence: i32, count: i32) -> BatchHeader {
     let sent = Sent { id: 7, epoch, sequence, count, txn: Some("t") };
-    Header { base_offset: offset, ..header(&sent) }
+    BatchHeader { base_offset: offset, ..header(&sent) }
 }
 
-fn mark(offset: Offset, outcome: Outcome) -> (Header, Vec<u8>) {
-    let marker = Marker { producer: Producer { id: 7, epoch: 0 }, outcome, coordinator_epoch: 2 };
+fn mark(offset: Offset, outcome: Outcome) -> (BatchHeader, Vec<u8>) {
+    let marker = TxnMarker { producer: Producer { id: 7, epoch: 0 }, outcome, coordinator_epoch: 2 };
     let bytes = marker::write(&marker, offset, 0, 0, false).to_vec();
-    (Header::read(&bytes).unwrap(), bytes)
+    (BatchHeader::read(&bytes).unwrap(), bytes)
 }
 
 /// T-714: replay accepts batches that Produce would refuse.
 #[test]
 fn nothing_is_refused() {
-    let mut partition = Partition::new(0, 0);
+    let mut partition = PartitionState::new(0, 0);
     assert_eq!(partition.replay(&data(0, 3, 9, 2), None, now(0)), None);
     partition.replay(&data(2, 3, 50, 2), None, now(0));
     assert_eq!(partition.describe()[0].last_sequence, 51);
@@ -45,18 +45,19 @@ fn nothing_is_refused() {
     assert_eq!((partition.describe()[0].epoch, partition.first_unstable()), (1, Some(0)));
 
     // Emptied and unknown control batches end nothing.
-    let emptied = Header { attributes: 0x30, base_offset: 5, producer_id: 7, producer_epoch: 1, ..samples::header(0) };
-    let emptied = Header { last_offset_delta: 0, ..emptied };
+    let emptied =
+        BatchHeader { attributes: 0x30, base_offset: 5, producer_id: 7, producer_epoch: 1, ..samples::header(0) };
+    let emptied = BatchHeader { last_offset_delta: 0, ..emptied };
     assert_eq!(partition.replay(&emptied, Some(&samples::assemble(&emptied, &[])), now(0)), None);
     assert_eq!((partition.log_end(), partition.first_unstable()), (6, Some(0)));
     let (header, bytes) = mark(6, Outcome::Abort);
-    let aborted = Aborted { producer_id: 7, first_offset: 0, last_offset: 6, last_stable_offset: 7 };
+    let aborted = AbortedTxn { producer_id: 7, first_offset: 0, last_offset: 6, last_stable_offset: 7 };
     assert_eq!(partition.replay(&header, Some(&bytes), now(0)), Some(aborted));
     assert_eq!((partition.log_end(), partition.first_unstable()), (7, None));
     assert_eq!(partition.describe()[0].coordinator_epoch, 2);
 
     // T-555: a batch that compaction has emptied keeps sequence and epoch and opens nothing.
-    let emptied = Header { count: 0, ..data(7, 4, 40, 3) };
+    let emptied = BatchHeader { count: 0, ..data(7, 4, 40, 3) };
     partition.replay(&emptied, None, now(0));
     let known = partition.describe()[0];
     assert_eq!((known.epoch, known.last_sequence, known.current_txn_start), (4, 42, None));
@@ -109,9 +110,9 @@ enum Fate {
 }
 
 struct Model {
-    partition: Partition,
+    partition: PartitionState,
     log: Log,
-    aborted: Vec<Aborted>,
+    aborted: Vec<AbortedTxn>,
     clients: [Client; 4],
     ms: i64,
 }
@@ -121,7 +122,7 @@ impl Model {
         // The first producer's sequences wrap early on (T-351).
         let mut clients = [Client::default(); 4];
         clients[0].next = i32::MAX - 3;
-        Self { partition: Partition::new(0, 0), log: Vec::new(), aborted: Vec::new(), clients, ms: 0 }
+        Self { partition: PartitionState::new(0, 0), log: Vec::new(), aborted: Vec::new(), clients, ms: 0 }
     }
 
     fn client(&mut self, id: i64) -> &mut Client {
@@ -135,7 +136,7 @@ impl Model {
         let txn = sent.txn.map(TransactionalId::from);
         let answer = answer(self.partition.admit(&header, txn.as_ref(), TxnProtocol::Classic, now));
         if let Expected::At(base_offset) = answer {
-            self.log.push((Header { base_offset, ..header }, None, now));
+            self.log.push((BatchHeader { base_offset, ..header }, None, now));
             let client = self.client(id);
             client.next = header.last_sequence().wrapping_add(1) & i32::MAX;
             client.last = Some((sequence, count, transactional));
@@ -161,9 +162,9 @@ impl Model {
         let MarkerStep::Write(written) = self.partition.apply_marker(&request, now(self.ms)) else {
             panic!("{request:?} was not written");
         };
-        let marker = Marker { producer, outcome, coordinator_epoch: 1 };
+        let marker = TxnMarker { producer, outcome, coordinator_epoch: 1 };
         let bytes = marker::write(&marker, written.offset, 0, now(self.ms).wall_ms, false).to_vec();
-        self.log.push((Header::read(&bytes).unwrap(), Some(bytes), now(self.ms)));
+        self.log.push((BatchHeader::read(&bytes).unwrap(), Some(bytes), now(self.ms)));
         self.aborted.extend(written.aborted);
         let again = MarkerRequest { redo: true, ..request };
         assert_eq!(
@@ -213,7 +214,7 @@ impl Model {
                 if !client.added {
                     (client.added, client.txn_no) = (true, client.txn_no + 1);
                     let producer = Producer { id, epoch: client.epoch };
-                    let grant = Grant {
+                    let grant = WriteGrant {
                         txn: "t".into(),
                         producer,
                         txn_no: client.txn_no,
@@ -253,12 +254,12 @@ proptest! {
             }
             model.apply(*action);
         }
-        let (from_start, aborted) = replayed(&model.log, Partition::new(0, 0));
+        let (from_start, aborted) = replayed(&model.log, PartitionState::new(0, 0));
         prop_assert_eq!(seen(&from_start), seen(&model.partition));
         prop_assert_eq!(&aborted, &model.aborted);
 
         let Some((bytes, log_end, at, aborted_before)) = snapshot else { return Ok(()) };
-        let mut loaded = Partition::new(0, log_end);
+        let mut loaded = PartitionState::new(0, log_end);
         loaded.restore(&bytes, now(model.ms)).unwrap();
         prop_assert_eq!(loaded.snapshot(), bytes, "a snapshot survives a round trip");
         let (loaded, aborted) = replayed(&model.log.split_off(at), loaded);

@@ -11,46 +11,50 @@ use crate::{GroupId, Now};
 /// `i` is InitProducerId, `p` adds partitions and `g` the group, `e` commits, `a` aborts, `o` is offsets and `b` a batch. A digit tells
 /// requests apart, and `*` marks one that gets another retriable error.
 fn refused(style: ClientStyle, script: &str) -> Vec<usize> {
-    let mut carriers = Carriers::default();
+    let mut carriers = CarrierConnections::default();
     let mut batches = BatchCarrier::NEW;
-    let mut granted = Carrier::default();
-    let mut open = None::<Ongoing>;
-    let begun = || Ongoing::new(1, Now::default());
+    let mut granted = CarrierConnection::default();
+    let mut open = None::<OngoingTxn>;
+    let begun = || OngoingTxn::new(1, Now::default());
     let group = GroupId::from("g");
-    let mut connections = SortedMap::<u8, Liveness>::new();
-    let mut ticks = FIRST_TICK..Tick::MAX;
+    let mut connections = SortedMap::<u8, ConnectionLiveness>::new();
+    let mut ticks = FIRST_TICK..EventTick::MAX;
     let mut refused = Vec::new();
     for (at, word) in script.split(' ').enumerate() {
         let (name, request) = (word.as_bytes()[0], word[1..].trim_end_matches('*'));
         let connection = connections.entry(name).or_default();
-        let openings = [("+", Opening::Confirmed), ("~", Opening::Answered), ("?", Opening::Unconfirmed)];
+        let openings = [
+            ("+", ConnectionOpening::Confirmed),
+            ("~", ConnectionOpening::Answered),
+            ("?", ConnectionOpening::Unconfirmed),
+        ];
         if let Some((_, opening)) = openings.into_iter().find(|(sign, _)| *sign == request) {
-            *connection = Liveness { opening, ..Liveness::opened(ticks.next().unwrap()) };
+            *connection = ConnectionLiveness { opening, ..ConnectionLiveness::opened(ticks.next().unwrap()) };
             continue;
         }
-        let prints = || vec![Fingerprint::of(request, [(); 0])];
+        let prints = || vec![RequestFingerprint::of(request, [(); 0])];
         let origin = connection.arrive(
-            Arrival { connection: name.into(), tick: ticks.start, style, is_produce: request.starts_with('b') },
+            RequestArrival { connection: name.into(), tick: ticks.start, style, is_produce: request.starts_with('b') },
             &prints,
         );
         // The coordinator runs a step again if its turn could not be stored.
         let mut admit = |kind| (0..2).try_for_each(|_| carriers.admit(kind, origin, open.as_ref()));
         let admitted = match &request[..1] {
-            "i" => admit(Kind::Init).map(|()| carriers = Carriers::of_new_producer(origin)),
-            "p" => admit(Kind::AddPartitions).map(|()| {
+            "i" => admit(RequestKind::Init).map(|()| carriers = CarrierConnections::of_new_producer(origin)),
+            "p" => admit(RequestKind::AddPartitions).map(|()| {
                 open.get_or_insert_with(begun);
                 granted = carriers.batches;
             }),
-            "g" => admit(Kind::AddOffsets)
+            "g" => admit(RequestKind::AddOffsets)
                 .map(|()| open.get_or_insert_with(begun).groups = Arc::new([group.clone()].into_iter().collect())),
             end @ ("e" | "a") => {
                 let outcome = if end == "e" { Outcome::Commit } else { Outcome::Abort };
-                admit(Kind::End(outcome)).map(|()| {
+                admit(RequestKind::End(outcome)).map(|()| {
                     open = None;
                     batches.is_doubted = outcome == Outcome::Abort;
                 })
             }
-            "o" => admit(Kind::Offsets),
+            "o" => admit(RequestKind::Offsets),
             "b" => batches.check(granted, origin).map(|()| batches.carry(origin)),
             other => panic!("{other}"),
         };
@@ -144,8 +148,9 @@ fn a_serial_client_needs_no_repeat_t_261() {
 
 #[test]
 fn only_the_first_transaction_of_a_connection_that_has_outlived_a_leader_is_doubted() {
-    let arrival = Arrival { connection: 1, tick: FIRST_TICK, style: ClientStyle::ReusesSequences, is_produce: true };
-    let origin = Liveness::default().arrive(arrival, &Vec::new);
+    let arrival =
+        RequestArrival { connection: 1, tick: FIRST_TICK, style: ClientStyle::ReusesSequences, is_produce: true };
+    let origin = ConnectionLiveness::default().arrive(arrival, &Vec::new);
     let mut batches = BatchCarrier::NEW;
     for is_doubted in [true, false] {
         batches.carry(origin);
@@ -155,7 +160,7 @@ fn only_the_first_transaction_of_a_connection_that_has_outlived_a_leader_is_doub
 
 #[test]
 fn a_fingerprint_ignores_only_the_order_of_entries() {
-    let print = |subject, entries: [(i32, i64); 2]| Fingerprint::of(subject, entries);
+    let print = |subject, entries: [(i32, i64); 2]| RequestFingerprint::of(subject, entries);
     assert_eq!(print("a", [(0, 5), (1, 7)]), print("a", [(1, 7), (0, 5)]));
     assert_ne!(print("a", [(0, 5), (1, 7)]), print("a", [(0, 7), (1, 5)]));
     assert_ne!(print("a", [(0, 5), (1, 7)]), print("b", [(0, 5), (1, 7)]));
@@ -163,11 +168,11 @@ fn a_fingerprint_ignores_only_the_order_of_entries() {
 
 #[test]
 fn a_connection_remembers_a_limited_number_of_refusals() {
-    let prints = |all: std::ops::Range<usize>| all.map(|one| Fingerprint::of(one, [(); 0])).collect();
-    let mut connection = Liveness::opened(FIRST_TICK);
+    let prints = |all: std::ops::Range<usize>| all.map(|one| RequestFingerprint::of(one, [(); 0])).collect();
+    let mut connection = ConnectionLiveness::opened(FIRST_TICK);
     assert!(connection.refuse(2, prints(0..MAX_REFUSED)));
     assert!(!connection.refuse(3, prints(MAX_REFUSED..MAX_REFUSED + 1)));
-    let arrival = Arrival { connection: 1, tick: 4, style: ClientStyle::Pipelined, is_produce: true };
+    let arrival = RequestArrival { connection: 1, tick: 4, style: ClientStyle::Pipelined, is_produce: true };
     connection.arrive(arrival, &|| prints(7..8));
     assert!(connection.refused.is_empty());
 }

@@ -8,16 +8,16 @@ mod scan;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use oncelog_admin_api::Summary;
-use oncelog_admin_api::{Doubt, GoneRecords, HistoryPage, HistorySummary, PastTransaction};
+use oncelog_admin_api::ClientTotals;
+use oncelog_admin_api::{GoneRecords, HistoryPage, HistorySummary, InputDoubt, PastTransaction};
 use oncelog_engine::access::{Operation, ResourceType};
-use oncelog_engine::history::{Entry, Spans, TOPIC};
+use oncelog_engine::history::{HistoryEntry, TOPIC, TopicSpans};
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::{Offset, SortedMap, SortedSet};
 use oncelog_runtime::broker::Broker;
 
-use super::Ops;
-use crate::routes::{BOTH, FILTERED, Route, read, search};
+use super::BrokerOps;
+use crate::routes::{BOTH, FILTERED, HttpRoute, read, search};
 use crate::{ApiError, Caller};
 use query::{HistoryQuery, Kinds, Subject, doubt_in};
 use scan::Found;
@@ -29,7 +29,7 @@ const PAGE_BYTES: usize = 2 << 20;
 const ITEM_BYTES: usize = 1 << 10;
 const PARTITION_BYTES: usize = 128;
 
-pub(super) const ROUTES: &[Route] = &[
+pub(super) const ROUTES: &[HttpRoute] = &[
     BOTH.get("/v1/history", |site, caller, _, given| {
         let query = given.history()?;
         search(async move { site.reply(site.ops()?.past_transactions(query, caller).await?) })
@@ -51,14 +51,15 @@ impl Caller {
     }
 
     /// Removes the groups and topics that the caller may not see, and returns whether there were none.
-    fn redact_entry(&self, entry: &mut Entry) -> bool {
+    fn redact_entry(&self, entry: &mut HistoryEntry) -> bool {
         if self.is_unrestricted() {
             return true;
         }
-        let by_group = |groups: &SortedMap<String, Spans>| groups.values().map(Spans::len).sum::<usize>();
-        let count = |it: &Entry| it.wrote.len() + by_group(&it.read) + by_group(&it.moved) + by_group(&it.expired);
+        let by_group = |groups: &SortedMap<String, TopicSpans>| groups.values().map(TopicSpans::len).sum::<usize>();
+        let count =
+            |it: &HistoryEntry| it.wrote.len() + by_group(&it.read) + by_group(&it.moved) + by_group(&it.expired);
         let before = count(entry);
-        let Entry { read, moved, expired, wrote, topic_ids, .. } = entry;
+        let HistoryEntry { read, moved, expired, wrote, topic_ids, .. } = entry;
         wrote.retain(|topic, _| self.may(Operation::Read, ResourceType::Topic, topic));
         let mut inputs = [read, moved, expired];
         for groups in &mut inputs {
@@ -73,7 +74,7 @@ impl Caller {
     }
 }
 
-impl Ops {
+impl BrokerOps {
     pub(crate) async fn past_transactions(
         self: &Arc<Self>,
         query: HistoryQuery,
@@ -113,7 +114,7 @@ impl Ops {
         if let Some(place) = input.filter(|_| !page.items.is_empty())
             && self.is_hidden(&place).await?
         {
-            page.items.iter_mut().for_each(|past| past.doubt = Some(Doubt::Hidden));
+            page.items.iter_mut().for_each(|past| past.doubt = Some(InputDoubt::Hidden));
         }
         Ok(HistoryPage { scanned, ..page })
     }
@@ -123,18 +124,18 @@ impl Ops {
         query: HistoryQuery,
         caller: &Caller,
     ) -> Result<HistorySummary, ApiError> {
-        let add = |summary: &mut Summary, found: Found| {
+        let add = |summary: &mut ClientTotals, found: Found| {
             if let Found::Transaction { entry, .. } = found {
                 summary.add(&entry);
             }
             ControlFlow::Continue(())
         };
-        let (summary, scanned) = self.search_history(query, caller, Summary::default(), add).await?;
+        let (summary, scanned) = self.search_history(query, caller, ClientTotals::default(), add).await?;
         Ok(HistorySummary { clients: summary.into_clients(), scanned })
     }
 }
 
-fn gone(entry: &Entry, broker: &Broker) -> Vec<GoneRecords> {
+fn gone(entry: &HistoryEntry, broker: &Broker) -> Vec<GoneRecords> {
     let catalog = broker.catalog();
     let mut gone = SortedSet::new();
     for (name, spans) in entry.read.values().chain([&entry.wrote]).flatten() {
@@ -151,13 +152,13 @@ fn gone(entry: &Entry, broker: &Broker) -> Vec<GoneRecords> {
     gone.into_iter().collect()
 }
 
-fn bytes_of_entry(entry: &Entry) -> usize {
+fn bytes_of_entry(entry: &HistoryEntry) -> usize {
     let groups = entry.read.iter().chain(&entry.moved).chain(&entry.expired);
     let inputs: usize = groups.map(|(group, spans)| group.len() + bytes_of_spans(spans)).sum();
     entry.id.len() + inputs + bytes_of_spans(&entry.wrote)
 }
 
 /// A topic's name also stands beside its id.
-fn bytes_of_spans(spans: &Spans) -> usize {
+fn bytes_of_spans(spans: &TopicSpans) -> usize {
     spans.iter().map(|(topic, spans)| 2 * topic.len() + spans.len() * PARTITION_BYTES).sum()
 }

@@ -4,12 +4,12 @@ use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
-use oncelog_admin_api::{Doubt, PastMove};
+use oncelog_admin_api::{InputDoubt, PastMove};
 use oncelog_engine::RecordLocation;
-use oncelog_engine::history::{Ended, Entry, Fenced, Span, Spans};
+use oncelog_engine::history::{FencingRecord, HistoryEntry, OffsetSpan, RecordedOutcome, TopicSpans};
 use oncelog_engine::{Offset, Producer, SortedMap};
 use oncelog_lineage::touched::Selection;
-use oncelog_runtime::reading::walk::Direction;
+use oncelog_runtime::reading::walk::WalkDirection;
 
 use crate::ApiError;
 use crate::query::Query;
@@ -48,7 +48,7 @@ pub(crate) enum Subject {
         producer: Producer,
         marker_ms: i64,
         /// In which direction the search goes from that first entry.
-        direction: Direction,
+        direction: WalkDirection,
     },
 }
 
@@ -60,8 +60,8 @@ impl HistoryQuery {
     pub(crate) fn of(query: &mut Query<'_>) -> Result<Self, ApiError> {
         let outcome = match query.parsed::<String>("outcome", "")?.as_deref() {
             None => None,
-            Some("committed") => Some(Ended::Committed),
-            Some("aborted") => Some(Ended::Aborted),
+            Some("committed") => Some(RecordedOutcome::Committed),
+            Some("aborted") => Some(RecordedOutcome::Aborted),
             Some(other) => return Err(ApiError::invalid(format!("outcome is {other:?}: write committed or aborted."))),
         };
         let kinds = match query.parsed::<String>("kind", "")?.as_deref() {
@@ -97,7 +97,7 @@ impl HistoryQuery {
         place: RecordLocation,
         producer: Producer,
         marker_ms: i64,
-        direction: Direction,
+        direction: WalkDirection,
     ) -> Self {
         Self { subject: Subject::Output { place, producer, marker_ms, direction }, limit: 1, ..Self::default() }
     }
@@ -113,11 +113,11 @@ impl HistoryQuery {
     }
 
     /// `topic_id` is that of the subject's topic.
-    pub(super) fn matches(&self, entry: &Entry, topic_id: &str) -> bool {
+    pub(super) fn matches(&self, entry: &HistoryEntry, topic_id: &str) -> bool {
         self.kinds != Kinds::Fencings && self.selection.matches(entry) && self.subject.matches(entry, topic_id)
     }
 
-    pub(super) fn matches_fencing(&self, fencing: &Fenced) -> bool {
+    pub(super) fn matches_fencing(&self, fencing: &FencingRecord) -> bool {
         let mut clients = fencing.old.iter().chain(&fencing.by);
         self.kinds != Kinds::Transactions
             && self.subject.place().is_none()
@@ -132,7 +132,8 @@ impl HistoryQuery {
     pub(super) fn matches_move(&self, moved: &PastMove, topic_ids: &SortedMap<String, String>, topic_id: &str) -> bool {
         let passes = |RecordLocation { topic, partition, offset }: &RecordLocation| {
             let is_beyond = |bound: Option<Offset>| bound.is_some_and(|bound| bound > *offset);
-            let crosses = |span: &Span| span.partition == *partition && is_beyond(span.first) != is_beyond(span.end);
+            let crosses =
+                |span: &OffsetSpan| span.partition == *partition && is_beyond(span.first) != is_beyond(span.end);
             topic_ids.get(topic).is_some_and(|id| id == topic_id)
                 && moved.offsets.get(topic).is_some_and(|spans| spans.iter().any(crosses))
         };
@@ -153,16 +154,16 @@ impl Subject {
         }
     }
 
-    pub(super) fn direction(&self) -> Direction {
+    pub(super) fn direction(&self) -> WalkDirection {
         match self {
-            Self::Any => Direction::Backward,
-            Self::Input(_) => Direction::Forward,
+            Self::Any => WalkDirection::Backward,
+            Self::Input(_) => WalkDirection::Forward,
             Self::Output { direction, .. } => *direction,
         }
     }
 
     /// An entry that is cut may have read or written any record.
-    fn matches(&self, entry: &Entry, topic_id: &str) -> bool {
+    fn matches(&self, entry: &HistoryEntry, topic_id: &str) -> bool {
         let is_in =
             |spans, place: &RecordLocation| span_in(place, spans).filter(|_| entry.means(&place.topic, topic_id));
         match self {
@@ -179,19 +180,19 @@ impl Subject {
     }
 }
 
-fn span_in<'a>(place: &RecordLocation, spans: &'a Spans) -> Option<&'a Span> {
+fn span_in<'a>(place: &RecordLocation, spans: &'a TopicSpans) -> Option<&'a OffsetSpan> {
     spans.get(&place.topic)?.iter().find(|span| span.may_hold(place.partition, place.offset))
 }
 
 /// Takes an entry that may have this record in its input.
-pub(super) fn doubt_in(place: &RecordLocation, entry: &Entry) -> Option<Doubt> {
-    let of_group = |(group, spans): (&String, &Spans)| {
+pub(super) fn doubt_in(place: &RecordLocation, entry: &HistoryEntry) -> Option<InputDoubt> {
+    let of_group = |(group, spans): (&String, &TopicSpans)| {
         let has_start = span_in(place, spans)?.first.is_some();
         let is_expired = entry.expired.get(group).is_some_and(|spans| span_in(place, spans).is_some());
-        Some(if is_expired { Some(Doubt::Expired) } else { (!has_start).then_some(Doubt::UnknownStart) })
+        Some(if is_expired { Some(InputDoubt::Expired) } else { (!has_start).then_some(InputDoubt::UnknownStart) })
     };
     // One group that has surely read it settles the question.
-    entry.read.iter().filter_map(of_group).min_by_key(Option::is_some).unwrap_or(Some(Doubt::Cut))
+    entry.read.iter().filter_map(of_group).min_by_key(Option::is_some).unwrap_or(Some(InputDoubt::Cut))
 }
 
 impl FromStr for Cursor {

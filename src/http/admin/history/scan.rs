@@ -10,16 +10,16 @@ use oncelog_admin_api::{HistoryGap, HistoryScan, HistoryState, NumberedFencing, 
 use oncelog_engine::RecordLocation;
 use oncelog_engine::access::Operation;
 use oncelog_engine::batch::contents::StoredRecord;
-use oncelog_engine::history::{Client, Entry, Gap, MoveCause, Moved, Record};
+use oncelog_engine::history::{GapReason, HistoryClient, HistoryEntry, HistoryRecord, MoveCause, MoveRecord};
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, Refusal, SortedMap};
-use oncelog_runtime::owners::partition::readable::{Readable, bounds};
-use oncelog_runtime::reading::walk::Direction;
+use oncelog_runtime::owners::partition::readable::{ReadableLog, bounds};
+use oncelog_runtime::reading::walk::WalkDirection;
 use oncelog_runtime::waiting::futures::blocking;
 
 use super::query::{Cursor, HistoryQuery, Subject};
-use crate::admin::Ops;
+use crate::admin::BrokerOps;
 use crate::{ApiError, Caller};
 
 /// Further requests wait for their turn.
@@ -31,7 +31,7 @@ const MAX_GAPS: usize = 100;
 
 /// A record that the query wants, without what the caller may not see.
 pub(super) enum Found {
-    Transaction { number: Offset, entry: Box<Entry>, is_whole: bool },
+    Transaction { number: Offset, entry: Box<HistoryEntry>, is_whole: bool },
     Fencing(Box<NumberedFencing>),
     Move(Box<PastMove>),
 }
@@ -41,14 +41,14 @@ struct Scan<'a> {
     caller: &'a Caller,
     /// That of the subject's topic.
     topic_id: &'a str,
-    direction: Direction,
+    direction: WalkDirection,
     unused: UnusedOffsets,
     deadline: Instant,
     scanned: &'a mut HistoryScan,
     take: &'a mut dyn FnMut(Found) -> ControlFlow<()>,
 }
 
-impl Ops {
+impl BrokerOps {
     /// Passes each entry that the query wants to `take`, until that breaks or the time is over.
     pub(super) async fn search_history<T: Send + 'static>(
         self: &Arc<Self>,
@@ -137,7 +137,7 @@ impl Ops {
     }
 
     /// Returns the numbers to scan. A record's time only says where to begin, because a client or a clock can be wrong.
-    async fn first_cursor(&self, query: &HistoryQuery, log: &Readable) -> Result<Cursor, ApiError> {
+    async fn first_cursor(&self, query: &HistoryQuery, log: &ReadableLog) -> Result<Cursor, ApiError> {
         let all = offsets_of(log)?;
         // A gap stands before or after the time that it lacks, so the range has one more record at each end.
         let mut range = all.clone();
@@ -158,8 +158,8 @@ impl Ops {
             Subject::Output { marker_ms, direction, .. } => {
                 let middle = within(self.first_since(log, marker_ms.saturating_add(1)).await?);
                 let side = match direction {
-                    Direction::Backward => range.start..middle,
-                    Direction::Forward => middle..range.end,
+                    WalkDirection::Backward => range.start..middle,
+                    WalkDirection::Forward => middle..range.end,
                 };
                 vec![side]
             }
@@ -167,7 +167,7 @@ impl Ops {
     }
 
     /// Returns the first number with at least this time, or the end of the history.
-    async fn first_since(&self, log: &Readable, wall_ms: i64) -> Result<Offset, Refusal> {
+    async fn first_since(&self, log: &ReadableLog, wall_ms: i64) -> Result<Offset, Refusal> {
         let all = offsets_of(log)?;
         let found = self.broker.reader().find_time(log, wall_ms.max(0), all.clone()).await?;
         Ok(found.map_or(all.end, |found| found.offset))
@@ -180,7 +180,7 @@ impl Ops {
     }
 }
 
-fn offsets_of(log: &Readable) -> Result<Range<Offset>, Refusal> {
+fn offsets_of(log: &ReadableLog) -> Result<Range<Offset>, Refusal> {
     bounds(&log.published).map(|bounds| bounds.log_start..bounds.high_watermark)
 }
 
@@ -191,14 +191,16 @@ impl Scan<'_> {
         self.scanned.entries += 1;
         self.scanned.reached_unix_ms = Some(record.timestamp);
         match self.direction {
-            Direction::Forward => self.note_missing(std::mem::replace(&mut left.start, number + 1)..number),
-            Direction::Backward => self.note_missing(number + 1..std::mem::replace(&mut left.end, number)),
+            WalkDirection::Forward => self.note_missing(std::mem::replace(&mut left.start, number + 1)..number),
+            WalkDirection::Backward => self.note_missing(number + 1..std::mem::replace(&mut left.end, number)),
         }
-        match Record::read(record.value.unwrap_or_default()) {
-            Record::Gap(gap) => self.scanned.gaps.push(HistoryGap { number, at_unix_ms: Some(record.timestamp), gap }),
-            Record::Entry(entry) => self.offer_entry(number, entry)?,
-            Record::Moved(moved) => self.offer_moved(number, *moved)?,
-            Record::Fenced(fencing) => {
+        match HistoryRecord::read(record.value.unwrap_or_default()) {
+            HistoryRecord::Gap(gap) => {
+                self.scanned.gaps.push(HistoryGap { number, at_unix_ms: Some(record.timestamp), gap })
+            }
+            HistoryRecord::Entry(entry) => self.offer_entry(number, entry)?,
+            HistoryRecord::Moved(moved) => self.offer_moved(number, *moved)?,
+            HistoryRecord::Fenced(fencing) => {
                 if self.query.matches_fencing(&fencing) && self.caller.sees_transaction(&fencing.id) {
                     (self.take)(Found::Fencing(Box::new(NumberedFencing { number, fencing: *fencing })))?;
                 }
@@ -208,7 +210,7 @@ impl Scan<'_> {
         if is_late || self.scanned.gaps.len() >= MAX_GAPS { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 
-    fn offer_entry(&mut self, number: Offset, mut entry: Box<Entry>) -> ControlFlow<()> {
+    fn offer_entry(&mut self, number: Offset, mut entry: Box<HistoryEntry>) -> ControlFlow<()> {
         if !self.caller.sees_transaction(&entry.id) {
             return ControlFlow::Continue(());
         }
@@ -216,8 +218,9 @@ impl Scan<'_> {
         // A page ends only between two records.
         let mut is_full = false;
         for (group, offsets) in &entry.moved {
-            let Entry { user, client, address, ended_unix_ms, .. } = &*entry;
-            let by = Client { user: user.clone(), client: client.clone(), address: address.clone(), operator: None };
+            let HistoryEntry { user, client, address, ended_unix_ms, .. } = &*entry;
+            let by =
+                HistoryClient { user: user.clone(), client: client.clone(), address: address.clone(), operator: None };
             let moved = PastMove {
                 number,
                 cause: "transaction".to_owned(),
@@ -234,8 +237,8 @@ impl Scan<'_> {
         if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 
-    fn offer_moved(&mut self, number: Offset, record: Moved) -> ControlFlow<()> {
-        let Moved { moved, group, at_unix_ms, by, mut offsets, topic_ids } = record;
+    fn offer_moved(&mut self, number: Offset, record: MoveRecord) -> ControlFlow<()> {
+        let MoveRecord { moved, group, at_unix_ms, by, mut offsets, topic_ids } = record;
         offsets.retain(|topic, _| self.caller.sees_topic(topic));
         // Where a group started only explains why none of its transactions has read a record.
         let is_news = moved != MoveCause::Start || self.query.subject.place().is_some();
@@ -256,7 +259,7 @@ impl Scan<'_> {
     fn note_missing(&mut self, numbers: Range<Offset>) {
         if self.unused.used_in(numbers.clone()) > 0 {
             let at_unix_ms = self.scanned.reached_unix_ms;
-            self.scanned.gaps.push(HistoryGap { number: numbers.start, at_unix_ms, gap: Gap::Repair });
+            self.scanned.gaps.push(HistoryGap { number: numbers.start, at_unix_ms, gap: GapReason::Repair });
         }
     }
 }

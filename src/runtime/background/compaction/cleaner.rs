@@ -9,7 +9,7 @@ use std::time::Duration;
 use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_engine::catalog::BrokerLevels;
-use oncelog_engine::compaction::{Compaction, Need};
+use oncelog_engine::compaction::{CompactionConfig, CompactionNeed};
 use oncelog_engine::{PartitionId, SortedMap, TopicId};
 use oncelog_store::StoreError;
 use oncelog_store::log::SwapSizes;
@@ -18,12 +18,12 @@ use oncelog_store::log::{PassLimits, estimate_need};
 use oncelog_store::space::SpaceLevel;
 
 use super::pace::Pace;
-use super::{Job, JobStep};
-use crate::events::compaction::{Phase, Status};
+use super::{CompactionJob, JobStep};
+use crate::events::compaction::{CompactionPhase, CompactionStatus};
 use crate::messages::{CoordinatorMessage, Outgoing};
 use crate::owners::partition::published::Availability;
 use crate::scheduler::router::Router;
-use crate::waiting::sleeper::{Sleeper, Stopped, lower_priority};
+use crate::waiting::sleeper::{ShuttingDown, SweepSleeper, lower_priority};
 
 const STEP_BYTES: u64 = 256 << 10;
 
@@ -34,12 +34,12 @@ const PATIENCE: Duration = Duration::from_millis(50);
 const FIRST_RETRY_MS: i64 = 15_000;
 const MAX_RETRY_MS: i64 = 3_600_000;
 
-pub struct Cleaner {
+pub struct LogCleaner {
     config: Config,
     levels: BrokerLevels,
     clock: Clock,
     router: Arc<Router>,
-    sleeper: Sleeper,
+    sleeper: SweepSleeper,
     /// The partitions whose last attempt failed.
     failed: SortedMap<PartitionId, Retry>,
     /// The partitions of compacted topics at the last survey.
@@ -57,12 +57,12 @@ struct Candidate {
     part: PartitionId,
     /// The name of the partition's directory.
     name: String,
-    settings: Compaction,
-    need: Need,
+    settings: CompactionConfig,
+    need: CompactionNeed,
 }
 
-impl Cleaner {
-    pub fn new(config: &Config, router: Arc<Router>, sleeper: Sleeper) -> Self {
+impl LogCleaner {
+    pub fn new(config: &Config, router: Arc<Router>, sleeper: SweepSleeper) -> Self {
         Self {
             config: config.clone(),
             levels: config.broker_levels(),
@@ -90,13 +90,13 @@ impl Cleaner {
             match self.sweep(may_roll) {
                 Ok(true) => {}
                 Ok(false) => due_mono_ms = roll_mono_ms,
-                Err(Stopped) => return,
+                Err(ShuttingDown) => return,
             }
         }
     }
 
     /// Gives each partition that is due one pass. Returns whether any was completed, in which case more may be due.
-    fn sweep(&mut self, may_roll: bool) -> Result<bool, Stopped> {
+    fn sweep(&mut self, may_roll: bool) -> Result<bool, ShuttingDown> {
         let mut has_worked = false;
         let mut candidates = self.survey(may_roll);
         candidates.sort_by(|one, other| other.need.dirty_ratio.total_cmp(&one.need.dirty_ratio));
@@ -106,7 +106,10 @@ impl Cleaner {
                 Ok(is_complete) => {
                     has_worked |= is_complete;
                     self.failed.remove(&candidate.part);
-                    self.router.compaction.update(candidate.part, &|status| Status { phase: Phase::Waiting, ..status });
+                    self.router.compaction.update(candidate.part, &|status| CompactionStatus {
+                        phase: CompactionPhase::Waiting,
+                        ..status
+                    });
                 }
                 Err(error) => {
                     if matches!(error, StoreError::Damaged(_)) {
@@ -133,7 +136,7 @@ impl Cleaner {
         let compacted: Vec<_> =
             catalog.iter().filter(|topic| topic.settings.cleanup(&self.levels).compacts()).collect();
         for topic in compacted {
-            let Some(settings) = Compaction::of(&topic.settings.in_effect(&self.levels)) else { continue };
+            let Some(settings) = CompactionConfig::of(&topic.settings.in_effect(&self.levels)) else { continue };
             self.compacted.extend(topic.parts.iter());
             for (index, part) in topic.parts.iter().copied().enumerate() {
                 let retry = failed_before.get(&part).copied();
@@ -145,7 +148,7 @@ impl Cleaner {
                     self.report_need(part, need, retry.is_some());
                     clean_ends.extend((need.clean_end > 0).then_some((part, need.clean_end)));
                 }
-                match need.map(|need| Need { wants_roll: need.wants_roll && may_roll, ..need }) {
+                match need.map(|need| CompactionNeed { wants_roll: need.wants_roll && may_roll, ..need }) {
                     _ if retry.is_some_and(|retry| now.mono_ms < retry.at_mono_ms) => {}
                     Ok(need) if need.is_due || need.wants_roll => {
                         candidates.push(Candidate { topic: topic.id, part, name, settings, need });
@@ -164,18 +167,22 @@ impl Cleaner {
         candidates
     }
 
-    fn report_need(&self, part: PartitionId, need: &Need, has_failed: bool) {
+    fn report_need(&self, part: PartitionId, need: &CompactionNeed, has_failed: bool) {
         let phase = match (need.is_due, has_failed) {
-            (false, _) => Phase::Waiting,
-            (true, false) => Phase::Due,
-            (true, true) => Phase::Failed,
+            (false, _) => CompactionPhase::Waiting,
+            (true, false) => CompactionPhase::Due,
+            (true, true) => CompactionPhase::Failed,
         };
-        self.router.compaction.update(part, &|status| Status { phase, dirty_bytes: need.dirty_bytes, ..status });
+        self.router.compaction.update(part, &|status| CompactionStatus {
+            phase,
+            dirty_bytes: need.dirty_bytes,
+            ..status
+        });
     }
 
-    fn need(&self, part: PartitionId, settings: &Compaction, now_ms: i64) -> Result<Need, StoreError> {
+    fn need(&self, part: PartitionId, settings: &CompactionConfig, now_ms: i64) -> Result<CompactionNeed, StoreError> {
         let partitions = &self.router.partitions;
-        let Some(slot) = partitions.slot(part) else { return Ok(Need::default()) };
+        let Some(slot) = partitions.slot(part) else { return Ok(CompactionNeed::default()) };
         let view = slot.shared.published();
         let need = match view.availability {
             Availability::Open => {
@@ -189,11 +196,11 @@ impl Cleaner {
         // Retention or the topic's deletion may have removed a file meanwhile.
         let after = slot.shared.published();
         let is_steady = (after.availability, after.log_start) == (view.availability, view.log_start);
-        need.filter(|need| need.is_ok() || is_steady).unwrap_or(Ok(Need::default()))
+        need.filter(|need| need.is_ok() || is_steady).unwrap_or(Ok(CompactionNeed::default()))
     }
 
     /// Runs one job. Returns whether it completed a pass.
-    fn compact(&self, candidate: &Candidate, pace: &mut Pace) -> Result<Result<bool, StoreError>, Stopped> {
+    fn compact(&self, candidate: &Candidate, pace: &mut Pace) -> Result<Result<bool, StoreError>, ShuttingDown> {
         let router = &self.router;
         let part = candidate.part;
         let began = self.clock.exact();
@@ -203,7 +210,7 @@ impl Cleaner {
             step_bytes: STEP_BYTES,
             low_free_bytes: router.partitions.space().thresholds().low,
         };
-        let mut job = Job::new(candidate.settings, limits, candidate.need.wants_roll);
+        let mut job = CompactionJob::new(candidate.settings, limits, candidate.need.wants_roll);
         let began_mono_ms = self.clock.now().mono_ms;
         let mut read_bytes = 0;
         let mut bytes_before = 0;
@@ -220,7 +227,11 @@ impl Cleaner {
                 Ok(JobStep::Read(bytes)) => {
                     router.metrics().compaction_read(bytes);
                     read_bytes = bytes.saturating_add(read_bytes);
-                    router.compaction.update(part, &|status| Status { phase: Phase::Running, read_bytes, ..status });
+                    router.compaction.update(part, &|status| CompactionStatus {
+                        phase: CompactionPhase::Running,
+                        read_bytes,
+                        ..status
+                    });
                     router.metrics().set_compaction_delay(self.clock.now().mono_ms.saturating_sub(pace.began_mono_ms));
                     pace.count(bytes, &|| self.appended(), self.clock.now().mono_ms);
                     self.rest(pace, self.clock.exact().saturating_sub(step_began))?;
@@ -245,7 +256,7 @@ impl Cleaner {
         router.metrics().compaction_finished();
         let finished_wall_ms = Some(self.clock.now().wall_ms);
         let freed_bytes = u64::saturating_sub(bytes_before, bytes_after);
-        router.compaction.update(part, &|status| Status { finished_wall_ms, freed_bytes, ..status });
+        router.compaction.update(part, &|status| CompactionStatus { finished_wall_ms, freed_bytes, ..status });
         let dir = &candidate.name;
         let took = self.clock.exact().saturating_sub(began);
         tracing::info!(part = part.0, %dir, read_bytes, bytes_before, bytes_after, ?took, "log compacted");
@@ -253,7 +264,7 @@ impl Cleaner {
     }
 
     /// On a full disk, freeing space is what helps transactions.
-    fn rest(&self, pace: &Pace, worked: Duration) -> Result<(), Stopped> {
+    fn rest(&self, pace: &Pace, worked: Duration) -> Result<(), ShuttingDown> {
         let partitions = &self.router.partitions;
         let since_commit_ms = self.clock.now().mono_ms.saturating_sub(partitions.commits().decided_mono_ms());
         match pace.rest(worked, since_commit_ms) {
@@ -269,16 +280,16 @@ impl Cleaner {
     }
 
     /// Whether the partition still has the settings and the files that the job began with.
-    fn is_current(&self, candidate: &Candidate, job: &Job) -> bool {
+    fn is_current(&self, candidate: &Candidate, job: &CompactionJob) -> bool {
         let catalog = self.router.catalog();
         let topic = catalog.topic_by_id(candidate.topic);
-        let settings = topic.and_then(|topic| Compaction::of(&topic.settings.in_effect(&self.levels)));
+        let settings = topic.and_then(|topic| CompactionConfig::of(&topic.settings.in_effect(&self.levels)));
         let Some(slot) = self.router.partitions.slot(candidate.part) else { return false };
         settings == Some(candidate.settings) && !slot.shared.reader().is_some_and(|reader| job.is_stale(&reader))
     }
 
     /// The error of a pass proves no damage of the log, because the pass also reads files of its own.
-    fn look_for_damage(&self, part: PartitionId) -> Result<(), Stopped> {
+    fn look_for_damage(&self, part: PartitionId) -> Result<(), ShuttingDown> {
         let partitions = &self.router.partitions;
         let Some(slot) = partitions.slot(part) else { return Ok(()) };
         let mut between_steps = || self.sleeper.pause(Some(Duration::ZERO));
@@ -297,7 +308,7 @@ impl Cleaner {
         let earlier = self.failed.get(&part).copied();
         let pause_ms = earlier.as_ref().filter(|_| !is_outage).map_or(FIRST_RETRY_MS, doubled);
         self.failed.insert(part, Retry { at_mono_ms: self.clock.now().mono_ms.saturating_add(pause_ms), pause_ms });
-        self.router.compaction.update(part, &|status| Status { phase: Phase::Failed, ..status });
+        self.router.compaction.update(part, &|status| CompactionStatus { phase: CompactionPhase::Failed, ..status });
         let what = "a partition cannot be compacted; it is served as before";
         if earlier.is_none() || !is_outage {
             tracing::warn!(part = part.0, %dir, %error, retry_in_ms = pause_ms, "{what}");

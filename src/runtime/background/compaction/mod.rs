@@ -1,4 +1,4 @@
-//! Log compaction. A [`Job`] takes one partition through one pass, and the [`cleaner`] thread picks and runs the jobs.
+//! Log compaction. A [`CompactionJob`] takes one partition through one pass, and the [`cleaner`] thread picks and runs the jobs.
 //!
 //! A job is a plain value that returns the messages for the partition's owner, so a test can interleave its steps with
 //! anything else. `partition/compact.rs` has the owner's side.
@@ -13,12 +13,12 @@ mod pace;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
-use crate::messages::{Answer, CompactionRequest, Prepared};
+use crate::messages::{CompactionAnswer, CompactionRequest, PreparedCompaction};
 use oncelog_engine::Now;
-use oncelog_engine::compaction::Compaction;
+use oncelog_engine::compaction::CompactionConfig;
 use oncelog_store::StoreError;
 use oncelog_store::log::SwapSizes;
-use oncelog_store::log::{Change, LogReader, Pass, PassLimits, Step};
+use oncelog_store::log::{CompactionChange, CompactionPass, CompactionStep, LogReader, PassLimits};
 
 use crate::messages::PartitionMessage;
 
@@ -41,30 +41,30 @@ pub enum JobStep {
     Abandoned,
 }
 
-pub struct Job {
-    settings: Compaction,
+pub struct CompactionJob {
+    settings: CompactionConfig,
     limits: PassLimits,
-    pass: Option<(LogReader, Pass)>,
+    pass: Option<(LogReader, CompactionPass)>,
     state: JobState,
 }
 
 enum JobState {
-    Asking(CompactionRequest, Receiver<Answer>, SwapSizes),
+    Asking(CompactionRequest, Receiver<CompactionAnswer>, SwapSizes),
     /// Holds the sizes of the change that the owner is applying.
-    Waiting(Receiver<Answer>, SwapSizes),
+    Waiting(Receiver<CompactionAnswer>, SwapSizes),
     Working,
 }
 
 impl JobState {
-    fn applying(change: Box<Change>) -> Self {
+    fn applying(change: Box<CompactionChange>) -> Self {
         let (to, answers) = channel();
         let sizes = change.sizes();
         Self::Asking(CompactionRequest::Apply { change, to }, answers, sizes)
     }
 }
 
-impl Job {
-    pub fn new(settings: Compaction, limits: PassLimits, rolls: bool) -> Self {
+impl CompactionJob {
+    pub fn new(settings: CompactionConfig, limits: PassLimits, rolls: bool) -> Self {
         let (to, answers) = channel();
         let state = JobState::Asking(CompactionRequest::Prepare { rolls, to }, answers, SwapSizes::default());
         Self { settings, limits, pass: None, state }
@@ -95,36 +95,44 @@ impl Job {
         self.pass.as_ref().is_some_and(|(reader, _)| !reader.is_same(current))
     }
 
-    fn answered(&mut self, answer: Answer, sizes: SwapSizes, now: Now) -> Result<JobStep, StoreError> {
+    fn answered(&mut self, answer: CompactionAnswer, sizes: SwapSizes, now: Now) -> Result<JobStep, StoreError> {
         match answer {
-            Answer::Prepared(Prepared { reader, stable, durably_stable, producers }) => {
+            CompactionAnswer::Prepared(PreparedCompaction { reader, stable, durably_stable, producers }) => {
                 if !reader.compaction_need(&self.settings, stable, now.wall_ms)?.is_due {
                     return Ok(JobStep::Abandoned);
                 }
                 // The log may have rolled since its recovery point was stored.
                 let end = reader.compaction_need(&self.settings, durably_stable, now.wall_ms)?.end;
-                let pass = Pass::new(reader.clone(), self.settings, end, stable, producers, self.limits, now.wall_ms);
+                let pass = CompactionPass::new(
+                    reader.clone(),
+                    self.settings,
+                    end,
+                    stable,
+                    producers,
+                    self.limits,
+                    now.wall_ms,
+                );
                 self.pass = Some((reader, pass));
                 Ok(JobStep::Read(0))
             }
-            Answer::Applied => Ok(JobStep::Swapped(sizes)),
-            Answer::Later(change) => {
+            CompactionAnswer::Applied => Ok(JobStep::Swapped(sizes)),
+            CompactionAnswer::Later(change) => {
                 self.state = JobState::applying(change);
                 Ok(JobStep::Postponed)
             }
-            Answer::Refused(_, error) => error.map_or(Ok(JobStep::Abandoned), Err),
+            CompactionAnswer::Refused(_, error) => error.map_or(Ok(JobStep::Abandoned), Err),
         }
     }
 
     fn work(&mut self) -> Result<JobStep, StoreError> {
         let Some((_, pass)) = &mut self.pass else { return Ok(JobStep::Abandoned) };
         match pass.step() {
-            Ok(Step::Read(bytes)) => Ok(JobStep::Read(bytes)),
-            Ok(Step::Change(change)) => {
+            Ok(CompactionStep::Read(bytes)) => Ok(JobStep::Read(bytes)),
+            Ok(CompactionStep::Change(change)) => {
                 self.state = JobState::applying(change);
                 Ok(JobStep::Read(0))
             }
-            Ok(Step::Done) => Ok(JobStep::Finished),
+            Ok(CompactionStep::Done) => Ok(JobStep::Finished),
             Err(_) if pass.is_overtaken() => Ok(JobStep::Abandoned),
             Err(error) => Err(error),
         }

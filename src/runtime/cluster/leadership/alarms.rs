@@ -5,19 +5,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 
 use oncelog_cluster::RescueFate;
-use oncelog_cluster::backend::Roster;
-use oncelog_cluster::findings::Finding;
+use oncelog_cluster::backend::MemberRoster;
+use oncelog_cluster::findings::ServiceFinding;
 
 use super::Leadership;
 
 /// The two jobs that keep the journal from growing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Upkeep {
+pub enum JournalUpkeep {
     Checkpoint,
     Trim,
 }
 
-impl Upkeep {
+impl JournalUpkeep {
     const ALL: [Self; 2] = [Self::Checkpoint, Self::Trim];
 
     /// Returns the log messages for when this job begins to fail, and for when the job works again.
@@ -40,10 +40,10 @@ pub(super) struct AlarmState {
 }
 
 impl Leadership {
-    pub(super) fn check_standby(&self, roster: &Roster) {
+    pub(super) fn check_standby(&self, roster: &MemberRoster) {
         let lacks = self.wants_standby && !roster.has_synchronous_standby;
         if !self.alarms.lacks_standby.swap(lacks, Ordering::Relaxed) && lacks {
-            tracing::warn!("{}", Finding::NoStandby);
+            tracing::warn!("{}", ServiceFinding::NoStandby);
         }
     }
 
@@ -54,14 +54,14 @@ impl Leadership {
         Some(format!("node {} has not reached this broker at {tunnel} (cluster.advertised)", follower.node))
     }
 
-    fn problem_of(&self, upkeep: Upkeep) -> &Mutex<Option<String>> {
+    fn problem_of(&self, upkeep: JournalUpkeep) -> &Mutex<Option<String>> {
         match upkeep {
-            Upkeep::Checkpoint => &self.alarms.checkpoint_problem,
-            Upkeep::Trim => &self.alarms.trim_problem,
+            JournalUpkeep::Checkpoint => &self.alarms.checkpoint_problem,
+            JournalUpkeep::Trim => &self.alarms.trim_problem,
         }
     }
 
-    pub(in crate::cluster) fn set_problem(&self, upkeep: Upkeep, why: Option<String>) {
+    pub(in crate::cluster) fn set_problem(&self, upkeep: JournalUpkeep, why: Option<String>) {
         let (fails, works) = upkeep.phrases();
         match (std::mem::replace(&mut *self.problem_of(upkeep).lock(), why.clone()), why) {
             (None, Some(why)) => tracing::warn!(why, "{fails}, and is tried again"),
@@ -71,7 +71,7 @@ impl Leadership {
     }
 
     /// Returns the error of this job's last step, if that step has failed.
-    pub fn problem(&self, upkeep: Upkeep) -> Option<String> {
+    pub fn problem(&self, upkeep: JournalUpkeep) -> Option<String> {
         self.problem_of(upkeep).lock().clone()
     }
 
@@ -82,20 +82,20 @@ impl Leadership {
 
     /// Returns the problems of the database and the bucket, one sentence each.
     pub fn problems(&self) -> Vec<String> {
-        let standby = self.alarms.lacks_standby.load(Ordering::Relaxed).then(|| Finding::NoStandby.to_string());
+        let standby = self.alarms.lacks_standby.load(Ordering::Relaxed).then(|| ServiceFinding::NoStandby.to_string());
         let rescue = self.writer.waiting_rescue().and_then(|frame| RescueFate::Waiting.sentence(frame));
         standby.into_iter().chain(rescue).chain(self.membership.problems()).collect()
     }
 
     /// Returns the warnings for the operator.
     pub fn alarms(&self) -> Vec<String> {
-        let grows = |upkeep: Upkeep| {
+        let grows = |upkeep: JournalUpkeep| {
             self.problem(upkeep).map(|why| format!("the journal grows, because {}: {why}", upkeep.phrases().0))
         };
         let of_members = self.membership.view().findings().into_iter().chain(self.isolated_follower());
         let of_journal: Vec<String> = match self.writer.replicated_state().missing_checkpoint() {
             Some(why) => vec![format!("the journal is kept, because {why}")],
-            None => Upkeep::ALL.into_iter().filter_map(grows).collect(),
+            None => JournalUpkeep::ALL.into_iter().filter_map(grows).collect(),
         };
         of_journal
             .into_iter()

@@ -3,7 +3,7 @@
 use oncelog_engine::known_bugs::{Bug, is_in};
 
 use super::Leadership;
-use crate::cluster::Description;
+use crate::cluster::BrokerDescription;
 
 impl Leadership {
     /// Returns a warning while the cluster writes an older format than this release's.
@@ -18,7 +18,7 @@ impl Leadership {
         let current = self.writer.replicated_state().format();
         let newest = members.iter().map(|member| member.format).fold(current, u8::max);
         if let Some(old) = members.iter().find(|it| it.format < newest && !is_in(Bug::UpgradedWithoutAllMembers)) {
-            let Description { node, release, .. } = old;
+            let BrokerDescription { node, release, .. } = old;
             return Err(format!("node {node} runs oncelog {release}, which lacks format {newest}: upgrade it first"));
         }
         if newest > current {

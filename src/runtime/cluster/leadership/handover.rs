@@ -6,11 +6,11 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use oncelog_cluster::backend::Unavailable;
-use oncelog_cluster::members::Condition;
+use oncelog_cluster::members::MemberCondition;
 
 use super::Leadership;
 use crate::cluster::bucket_watch::{BucketLoss, has_successor};
-use crate::cluster::{Description, KnownMembers, Standing};
+use crate::cluster::{BrokerDescription, CacheWarmth, KnownMembers};
 
 const ROSTER_WAIT: Duration = Duration::from_millis(1_500);
 
@@ -18,7 +18,7 @@ const ROSTER_WAIT: Duration = Duration::from_millis(1_500);
 pub enum NextLeader {
     /// A follower may still claim the lead, or has claimed it and is still recovering.
     Pending,
-    Serves(Box<Description>),
+    Serves(Box<BrokerDescription>),
     Nobody,
 }
 
@@ -35,7 +35,7 @@ impl Leadership {
     /// take over, or only `named` if the operator has named a successor.
     pub async fn request_handover(&self, named: Option<i32>) -> Result<Vec<i32>, String> {
         let warm = |view: &KnownMembers| -> Vec<i32> {
-            let warm = view.followers().filter(|(member, _)| member.condition.standing == Standing::Warm);
+            let warm = view.followers().filter(|(member, _)| member.condition.standing == CacheWarmth::Warm);
             warm.map(|(member, _)| member.node).filter(|node| named.is_none_or(|named| named == *node)).collect()
         };
         let own_node = self.writer.replicated_state().node_id();
@@ -73,12 +73,15 @@ impl Leadership {
     /// Reads the roster to find the next leader after this broker has resigned. With `renews`, this broker's row is
     /// renewed too. This function blocks.
     pub fn next_leader(&self, renews: bool) -> Result<NextLeader, Unavailable> {
-        let renewal = renews.then(|| Condition { successor: *self.handover.successor.lock(), ..Condition::default() });
+        let renewal = renews
+            .then(|| MemberCondition { successor: *self.handover.successor.lock(), ..MemberCondition::default() });
         let members = self.writer.remaining_members(renewal)?;
-        let serves = |it: &&Description| self.is_successor(it) && !it.condition.is_recovering;
+        let serves = |it: &&BrokerDescription| self.is_successor(it) && !it.condition.is_recovering;
         Ok(match members.iter().find(serves) {
             Some(successor) => NextLeader::Serves(Box::new(successor.clone())),
-            None if members.iter().any(|member| member.condition.standing > Standing::Joining) => NextLeader::Pending,
+            None if members.iter().any(|member| member.condition.standing > CacheWarmth::Joining) => {
+                NextLeader::Pending
+            }
             None => NextLeader::Nobody,
         })
     }
@@ -100,8 +103,10 @@ impl Leadership {
         let loss = *self.handover.bucket_loss.lock();
         let is_urgent = self.writer.journal_bytes() > self.writer.replicated_state().limits().journal_bytes / 2;
         match loss {
-            BucketLoss::Seen | BucketLoss::Alone if is_urgent => has_successor(&self.membership.view(), Standing::Cold),
-            BucketLoss::Alone => has_successor(&self.membership.view(), Standing::Warm),
+            BucketLoss::Seen | BucketLoss::Alone if is_urgent => {
+                has_successor(&self.membership.view(), CacheWarmth::Cold)
+            }
+            BucketLoss::Alone => has_successor(&self.membership.view(), CacheWarmth::Warm),
             BucketLoss::None | BucketLoss::Seen => false,
         }
     }

@@ -10,7 +10,7 @@ use oncelog_engine::SortedMap;
 
 use super::Leadership;
 use crate::cluster::outage::{GRACE_MS, OutageWatch};
-use crate::cluster::{Description, KnownMembers, RESIGNING, announce_ms};
+use crate::cluster::{BrokerDescription, KnownMembers, RESIGNING, announce_ms};
 
 #[derive(Default)]
 pub(super) struct LeaseState {
@@ -85,7 +85,7 @@ impl Leadership {
         overdue_ms < 0 || seems_slow && is_recent(&self.lease.unreplaced_in_bucket_mono_ms)
     }
 
-    pub(super) fn is_successor(&self, member: &Description) -> bool {
+    pub(super) fn is_successor(&self, member: &BrokerDescription) -> bool {
         member.leads && member.position > self.writer.position()
     }
 

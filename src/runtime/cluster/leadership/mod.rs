@@ -8,14 +8,14 @@ mod roster;
 
 use std::sync::Arc;
 
-use oncelog_cluster::Writer;
+use oncelog_cluster::LeaderWriter;
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_store::StoreError;
 
 use super::applied_rules::AppliedRules;
-use super::{Description, Membership};
+use super::{BrokerDescription, ClusterMembership};
 use alarms::AlarmState;
-pub use alarms::Upkeep;
+pub use alarms::JournalUpkeep;
 use handover::HandoverState;
 pub use handover::NextLeader;
 use lease::LeaseState;
@@ -27,8 +27,8 @@ const NO_READERS_MS: u64 = 200;
 
 /// The other methods of `Leadership` are grouped by job in `lease.rs`, `roster.rs`, `handover.rs`, `format.rs` and `alarms.rs`.
 pub struct Leadership {
-    pub writer: Arc<Writer>,
-    pub membership: Arc<Membership>,
+    pub writer: Arc<LeaderWriter>,
+    pub membership: Arc<ClusterMembership>,
     lease_ms: i64,
     wants_standby: bool,
     pub(crate) applied_rules: AppliedRules,
@@ -39,7 +39,7 @@ pub struct Leadership {
 }
 
 impl Leadership {
-    pub fn new(writer: Arc<Writer>, membership: Arc<Membership>, settings: &Cluster) -> Self {
+    pub fn new(writer: Arc<LeaderWriter>, membership: Arc<ClusterMembership>, settings: &Cluster) -> Self {
         let leadership = Self {
             roster: RosterState::new(writer.replicated_state().now().mono_ms),
             writer,
@@ -69,7 +69,8 @@ impl Leadership {
     /// the journal's writer `is_writing` a frame anyway. Returns the journal's new position, and the pause in
     /// milliseconds before the next call.
     pub fn show_confirmed(&self, seen: i64, is_writing: bool) -> Result<(i64, u64), StoreError> {
-        let has_readers = |member: &Description| member.condition.served.is_some_and(|served| served.partitions > 0);
+        let has_readers =
+            |member: &BrokerDescription| member.condition.served.is_some_and(|served| served.partitions > 0);
         match (self.membership.view().members.iter().any(has_readers), is_writing || self.writer.has_shown_all()) {
             (false, _) => Ok((seen, NO_READERS_MS)),
             (true, true) => Ok((self.writer.position(), SHOW_MS)),

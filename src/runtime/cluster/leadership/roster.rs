@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
-use oncelog_cluster::backend::{MEMBER_MS, Roster, Unavailable};
-use oncelog_cluster::members::{Condition, stopped_since};
+use oncelog_cluster::backend::{MEMBER_MS, MemberRoster, Unavailable};
+use oncelog_cluster::members::{MemberCondition, stopped_since};
 use oncelog_engine::SortedSet;
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
 
 use super::Leadership;
-use crate::cluster::{BucketAccess, KnownMembers, Lead, Standing, announce_ms, report};
+use crate::cluster::{BucketAccess, CacheWarmth, CurrentLeader, KnownMembers, announce_ms, report};
 
 /// The pause between two announcements while a request waits for a fresh roster.
 const URGENT_MS: u64 = 10;
@@ -60,14 +60,14 @@ impl Leadership {
     pub fn announce(&self, metrics: &Metrics) -> Result<(), StoreError> {
         self.applied_rules.begin(&self.writer);
         let successor = *self.handover.successor.lock();
-        let answer = self.writer.announce(Condition {
-            standing: Standing::Warm,
+        let answer = self.writer.announce(MemberCondition {
+            standing: CacheWarmth::Warm,
             is_sending: self.writer.is_sending(),
             bucket: if self.lacks_bucket() { BucketAccess::Fails } else { BucketAccess::Untried },
             successor,
-            is_recovering: self.membership.lead() == Lead::Recovering,
+            is_recovering: self.membership.lead() == CurrentLeader::Recovering,
             possible_loss: self.writer.replicated_state().possible_loss(),
-            ..Condition::default()
+            ..MemberCondition::default()
         });
         let roster = answer.iter().next();
         report(self.writer.replicated_state(), roster, &self.membership, metrics);
@@ -89,7 +89,7 @@ impl Leadership {
                 tracing::debug!(%why, "the row of a broker that has stopped is changed later");
             }
         }
-        // The client ports use the lease in `Membership` until this leader has finished its recovery.
+        // The client ports use the lease in `ClusterMembership` until this leader has finished its recovery.
         self.membership.renew(self.writer.renewed_mono_ms().saturating_add(self.lease_ms));
         metrics.set_checkpoint_missing(self.writer.replicated_state().missing_checkpoint().is_some());
         metrics.set_database_behind(self.writer.waiting_rescue().is_some(), self.writer.waiting_rescue());
@@ -100,9 +100,14 @@ impl Leadership {
         self.writer.check()
     }
 
-    /// Updates how strictly the cluster enforces ACLs. The stored `Strictness` rises once all live members are
+    /// Updates how strictly the cluster enforces ACLs. The stored `AclStrictness` rises once all live members are
     /// stricter. It falls to that of a less strict leader, and such a broker can lead only with `cluster.relax_acls`.
-    fn update_strictness(&self, roster: &Roster, view: &KnownMembers, is_roster_whole: bool) -> Result<(), StoreError> {
+    fn update_strictness(
+        &self,
+        roster: &MemberRoster,
+        view: &KnownMembers,
+        is_roster_whole: bool,
+    ) -> Result<(), StoreError> {
         let stored = self.writer.replicated_state().strictness();
         let own = self.membership.settings().strictness;
         let of_members: Vec<_> = view.members.iter().filter_map(|member| Some(member.settings()?.strictness)).collect();
@@ -124,7 +129,7 @@ impl Leadership {
 
     /// Ages the rows of stopped brokers. A row keeps the broker's address for `LINGER_MS`, then keeps only the node id,
     /// and is deleted after [`REGISTERED_MS`] or at an operator's request.
-    fn tidy_roster(&self, roster: &Roster, view: &KnownMembers) -> Result<(), Unavailable> {
+    fn tidy_roster(&self, roster: &MemberRoster, view: &KnownMembers) -> Result<(), Unavailable> {
         let requested = std::mem::take(&mut *self.roster.to_unregister.lock());
         let wall_ms = self.writer.replicated_state().now().wall_ms;
         for row in &roster.absent {

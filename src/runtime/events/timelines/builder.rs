@@ -7,7 +7,7 @@ use std::sync::Arc;
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{GroupId, Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 
-use super::{MAX_TRANSACTIONS, TimedEnd, Timeline};
+use super::{MAX_TRANSACTIONS, TimedEnd, TxnTimeline};
 use crate::messages::MarkerStatus;
 
 /// The part of an event that a timeline needs, in a small owned form that can wait in the queue.
@@ -26,11 +26,11 @@ pub(super) enum Report {
 #[derive(Default)]
 pub(super) struct Builder {
     /// Unfinished transactions by number. They are boxed so that the map moves only pointers.
-    pub(super) running: SortedMap<u64, Box<Timeline>>,
+    pub(super) running: SortedMap<u64, Box<TxnTimeline>>,
     /// The number of each producer's undecided transaction.
     pub(super) by_producer: SortedMap<i64, u64>,
     /// Finished transactions, oldest first.
-    pub(super) finished: VecDeque<Box<Timeline>>,
+    pub(super) finished: VecDeque<Box<TxnTimeline>>,
     pub(super) bytes: usize,
     /// When the newest evicted transaction began.
     pub(super) forgotten_wall_ms: Option<i64>,
@@ -48,7 +48,7 @@ impl Builder {
     pub(super) fn apply(&mut self, report: Report, now_us: i64, max_bytes: usize) {
         match report {
             Report::Begun { number, id, producer, wall_ms } => {
-                self.insert(number, Timeline::new(id, producer, wall_ms, now_us), max_bytes)
+                self.insert(number, TxnTimeline::new(id, producer, wall_ms, now_us), max_bytes)
             }
             Report::Partitions { producer_id, parts } => self.grow(producer_id, now_us, max_bytes, |txn, at_us| {
                 parts.iter().for_each(|part| txn.add_part(*part, at_us));
@@ -91,7 +91,7 @@ impl Builder {
         }
     }
 
-    pub(super) fn insert(&mut self, number: u64, timeline: Timeline, max_bytes: usize) {
+    pub(super) fn insert(&mut self, number: u64, timeline: TxnTimeline, max_bytes: usize) {
         if self.evict(max_bytes) {
             self.bytes += timeline.bytes();
             self.by_producer.insert(timeline.producer.id, number);
@@ -100,7 +100,7 @@ impl Builder {
     }
 
     /// Applies a change that may need more memory, unless none can be freed.
-    fn grow(&mut self, producer_id: i64, now_us: i64, max_bytes: usize, change: impl FnOnce(&mut Timeline, i64)) {
+    fn grow(&mut self, producer_id: i64, now_us: i64, max_bytes: usize, change: impl FnOnce(&mut TxnTimeline, i64)) {
         let has_memory = self.evict(max_bytes);
         let Some(timeline) = self.find(Key::Producer(producer_id)) else { return };
         if !has_memory {
@@ -113,14 +113,14 @@ impl Builder {
         self.bytes += timeline.bytes().saturating_sub(before);
     }
 
-    fn change(&mut self, key: Key, now_us: i64, change: impl FnOnce(&mut Timeline, i64)) {
+    fn change(&mut self, key: Key, now_us: i64, change: impl FnOnce(&mut TxnTimeline, i64)) {
         if let Some(timeline) = self.find(key) {
             let at_us = now_us.saturating_sub(timeline.began_mono_us);
             change(timeline, at_us);
         }
     }
 
-    fn find(&mut self, key: Key) -> Option<&mut Timeline> {
+    fn find(&mut self, key: Key) -> Option<&mut TxnTimeline> {
         let number = match &key {
             Key::Number(number) => number,
             Key::Producer(id) => self.by_producer.get(id)?,

@@ -11,18 +11,18 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
-pub use timeline::{InGroup, InPartition, TimedEnd, Timeline};
+pub use timeline::{InGroup, InPartition, TimedEnd, TxnTimeline};
 
 use oncelog_clock::Clock;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::txn::end::EndCause;
-use oncelog_engine::txn::{Addition, Ongoing};
+use oncelog_engine::txn::{OngoingTxn, TxnAddition};
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, TransactionalId};
 use oncelog_metrics::{FencingReason, PreviousClient};
 
-use crate::events::fencing::Fencing;
-use crate::events::{Decision, Event};
+use crate::events::fencing::FencingEvent;
+use crate::events::{Event, TxnDecision};
 use builder::{Builder, Report};
 
 const MAX_TRANSACTIONS: usize = 10_000;
@@ -33,7 +33,7 @@ const MAX_FENCINGS: usize = 1_000;
 /// The limit on the total length of the transactional ids in all stored fencings.
 const FENCED_ID_BYTES: usize = 256 << 10;
 
-pub struct Timelines {
+pub struct TxnTimelines {
     clock: Clock,
     max_bytes: usize,
     queue: Mutex<Vec<(i64, Report)>>,
@@ -58,14 +58,14 @@ pub struct PastFencing {
     pub operator: Option<String>,
 }
 
-impl Timelines {
+impl TxnTimelines {
     /// The timelines will use at most `max_bytes`.
     pub fn new(clock: Clock, max_bytes: usize) -> Self {
         Self { clock, max_bytes, queue: Mutex::default(), builder: Mutex::default(), fencings: Mutex::default() }
     }
 
     /// Returns copies of up to `limit` transactions that pass `filter`, newest first.
-    pub fn newest(&self, limit: usize, filter: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
+    pub fn newest(&self, limit: usize, filter: impl Fn(&TxnTimeline) -> bool) -> Vec<TxnTimeline> {
         let all = self.current();
         let newest = all.finished.iter().chain(all.running.values()).rev().map(Box::as_ref);
         newest.filter(|entry| filter(entry)).take(limit).cloned().collect()
@@ -109,7 +109,9 @@ impl Timelines {
                 self.report(Report::EndRequested { number, outcome, cause })
             }
             Event::Sealed { number, part } => self.report(Report::Sealed { number, part }),
-            Event::Decided { decision: Decision { number, decision_id, outcome, cause, partitions, .. }, .. } => {
+            Event::Decided {
+                decision: TxnDecision { number, decision_id, outcome, cause, partitions, .. }, ..
+            } => {
                 self.report(Report::Decided { number, has_markers: decision_id.is_some(), outcome, cause, partitions });
             }
             Event::Discarded { number } => {
@@ -130,8 +132,8 @@ impl Timelines {
         }
     }
 
-    fn fenced(&self, fencing: &Fencing) {
-        let Fencing { old, new, reason, now, .. } = *fencing;
+    fn fenced(&self, fencing: &FencingEvent) {
+        let FencingEvent { old, new, reason, now, .. } = *fencing;
         let id = fencing.id.clone();
         let client = fencing.new_client.clone();
         // For a stale request, the client that last used the id is its new owner.
@@ -150,24 +152,24 @@ impl Timelines {
     }
 
     /// Records a transaction that was open at startup. Only its start time and partitions are known.
-    fn found_open(&self, id: &TransactionalId, producer: Producer, open: &Ongoing) {
+    fn found_open(&self, id: &TransactionalId, producer: Producer, open: &OngoingTxn) {
         let age_ms = open.age_ms(self.clock.now());
         let began_us = self.now_us().saturating_sub(age_ms.saturating_mul(1_000));
-        let mut timeline = Timeline::new(id.clone(), producer, open.started_wall_ms, began_us);
+        let mut timeline = TxnTimeline::new(id.clone(), producer, open.started_wall_ms, began_us);
         open.parts.iter().for_each(|part| timeline.add_part(*part, 0));
-        self.current().insert(open.number, Timeline { records: None, is_whole: false, ..timeline }, self.max_bytes);
+        self.current().insert(open.number, TxnTimeline { records: None, is_whole: false, ..timeline }, self.max_bytes);
     }
 
-    fn added(&self, producer_id: i64, addition: &Addition, offsets: &[(PartitionId, Offset)]) {
+    fn added(&self, producer_id: i64, addition: &TxnAddition, offsets: &[(PartitionId, Offset)]) {
         match addition {
-            Addition::Parts(parts) => self.report(Report::Partitions { producer_id, parts: Arc::clone(parts) }),
-            Addition::Group(group) => {
+            TxnAddition::Parts(parts) => self.report(Report::Partitions { producer_id, parts: Arc::clone(parts) }),
+            TxnAddition::Group(group) => {
                 self.report(Report::Group { producer_id, group: group.clone(), offsets: offsets.into() });
             }
         }
     }
 
-    fn wrote(&self, part: PartitionId, batches: &[Header]) {
+    fn wrote(&self, part: PartitionId, batches: &[BatchHeader]) {
         for batch in batches.iter().filter(|batch| batch.is_transactional()) {
             self.report(Report::Wrote {
                 producer_id: batch.producer_id,

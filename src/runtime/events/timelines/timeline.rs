@@ -13,7 +13,7 @@ const MAX_GROUPS: usize = 64;
 
 /// One transaction from its beginning to its last marker.
 #[derive(Debug, Clone)]
-pub struct Timeline {
+pub struct TxnTimeline {
     pub id: TransactionalId,
     pub producer: Producer,
     /// The start time that the coordinator has stored.
@@ -72,7 +72,7 @@ pub struct InGroup {
     pub offsets: Vec<(PartitionId, Offset)>,
 }
 
-impl Timeline {
+impl TxnTimeline {
     pub(super) fn new(id: TransactionalId, producer: Producer, began_wall_ms: i64, began_mono_us: i64) -> Self {
         Self {
             id,

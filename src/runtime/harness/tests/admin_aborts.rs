@@ -4,9 +4,9 @@ use oncelog_config::Durability;
 use oncelog_engine::coordinator::describe::KafkaTxnState;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::dice::one_seed;
-use oncelog_engine::partition::{AdminMarker, Grant, MarkerRequest, TxnProtocol};
+use oncelog_engine::partition::{AdminMarker, MarkerRequest, TxnProtocol, WriteGrant};
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo};
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::mem_disk::PowerCut;
 
 use super::journal::{JOURNALS, with};
@@ -44,7 +44,7 @@ impl Harness {
 
     /// Leaves a transaction open in a log that no coordinator knows of: one record, which must be the producer's next.
     fn hang(&mut self, producer: Producer, sequence: i32, part: PartitionId) -> Offset {
-        let grant = Grant {
+        let grant = WriteGrant {
             txn: "lost".into(),
             producer,
             txn_no: 1 << 40,
@@ -265,7 +265,7 @@ fn a_tool_waits_longer_than_a_client_for_pending_abort_markers() {
     harness.add("a", a, &[p]);
     harness.produce("a", (a, 0), p);
     let dir = harness.log_dir(p).display().to_string();
-    harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
+    harness.disk.faults().add(DiskFaultRule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
     let ended = harness.send_end("a", a, Outcome::Abort);
     harness.run_until_idle();
     let requested = harness.send_tool_abort(a, &[p])[0];
@@ -283,7 +283,7 @@ fn a_tool_gets_an_error_if_the_marker_cannot_be_written() {
     let (mut harness, p, q, a) = ready(HarnessOptions::default());
     let first = harness.hang(a, 0, p);
     let dir = harness.log_dir(p).display().to_string();
-    harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
+    harness.disk.faults().add(DiskFaultRule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
     assert_eq!(harness.tool(a, &[p]), [Err(Refusal::KafkaStorageError)]);
     assert_eq!((harness.last_stable(p), harness.markers(p).len()), (first, 0), "it hangs as before");
     harness.disk.faults().clear();

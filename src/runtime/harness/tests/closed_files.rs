@@ -2,7 +2,7 @@
 
 use oncelog_engine::{Outcome, PartitionId, Refusal};
 use oncelog_store::disk::Disk;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::mem_disk::PowerCut;
 
 use super::journal::{JOURNALS, with};
@@ -40,13 +40,13 @@ fn without_a_free_file_appends_wait_and_open_transactions_end() {
         let first = harness.plain("x", q).unwrap();
         harness.give_file_back(p);
         harness.give_file_back(q);
-        harness.disk.faults().add(Rule::always(Operation::Open, ".log", DiskFault::TooManyFiles));
+        harness.disk.faults().add(DiskFaultRule::always(Operation::Open, ".log", DiskFault::TooManyFiles));
         assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()));
         assert_eq!(harness.plain("y", q), Err(Refusal::KafkaStorageError));
         harness.disk.faults().clear();
         assert_eq!(harness.plain("y", q), Ok(first + 1));
         harness.give_file_back(q);
-        harness.disk.faults().add(Rule::always(Operation::Open, ".log", DiskFault::TooManyFiles));
+        harness.disk.faults().add(DiskFaultRule::always(Operation::Open, ".log", DiskFault::TooManyFiles));
         harness.stop();
         assert_eq!(harness.broken, None);
     }

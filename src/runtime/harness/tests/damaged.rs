@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::fetch::Isolation::{ReadCommitted, ReadUncommitted};
 use oncelog_engine::{Offset, Outcome, PartitionId, Refusal};
 use oncelog_store::disk::Disk;
@@ -14,7 +14,7 @@ use super::retention::small;
 use crate::harness::Harness;
 use crate::harness::build::HarnessOptions;
 use crate::owners::partition::published::Availability;
-use crate::owners::partition::readable::{Readable, bounds, bounds_at, whole_bounds};
+use crate::owners::partition::readable::{ReadableLog, bounds, bounds_at, whole_bounds};
 
 impl Harness {
     fn log_of(&self, part: PartitionId) -> PathBuf {
@@ -25,7 +25,7 @@ impl Harness {
     fn flip(&self, part: PartitionId, offset: Offset) {
         let flip = |bytes: &mut Vec<u8>| {
             let mut at = 0;
-            while let Some(header) = Header::read(&bytes[at..])
+            while let Some(header) = BatchHeader::read(&bytes[at..])
                 && header.base_offset < offset
             {
                 at += header.size().unwrap();
@@ -127,12 +127,12 @@ fn a_damage_at_the_first_byte_leaves_nothing_to_read() {
 
 #[test]
 fn damage_found_while_serving_hides_only_later_records() {
-    use oncelog_store::faults::{DiskFault, Operation, Rule};
+    use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
     let (mut harness, p, _) = filled();
     assert_eq!(harness.high_watermark(p), 9);
     harness.flip(p, 7);
     let dir = format!("{}/", harness.log_dir(p).display());
-    harness.disk.faults().add(Rule::once(Operation::Write, &dir, DiskFault::NoSpace));
+    harness.disk.faults().add(DiskFaultRule::once(Operation::Write, &dir, DiskFault::NoSpace));
     assert_eq!(harness.plain("x", p), Err(Refusal::KafkaStorageError));
     check(&harness, p, 7, 5, 2);
 }
@@ -166,16 +166,19 @@ pub(super) fn aborting() -> (Harness, PartitionId) {
 
 #[test]
 fn a_reload_on_a_full_disk_exposes_no_aborted_records_t_513() {
-    use oncelog_store::faults::{DiskFault, Operation, Rule};
+    use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
     let (mut harness, p) = aborting();
-    harness.disk.faults().add(Rule::always(Operation::Create, ".snapshot", DiskFault::NoSpace));
+    harness.disk.faults().add(DiskFaultRule::always(Operation::Create, ".snapshot", DiskFault::NoSpace));
     harness.close(p);
     harness.disk.faults().clear();
-    harness.disk.faults().add(Rule::always(Operation::Write, ".log", DiskFault::NoSpace));
+    harness.disk.faults().add(DiskFaultRule::always(Operation::Write, ".log", DiskFault::NoSpace));
     assert!(harness.plain("x", p).is_err());
-    let then = Readable::of(p, Arc::clone(&harness.parts[&p].shared));
+    let then = ReadableLog::of(p, Arc::clone(&harness.parts[&p].shared));
     for after in 0..4 {
-        harness.disk.faults().add(Rule { after, ..Rule::always(Operation::Create, ".txnindex", DiskFault::NoSpace) });
+        harness
+            .disk
+            .faults()
+            .add(DiskFaultRule { after, ..DiskFaultRule::always(Operation::Create, ".txnindex", DiskFault::NoSpace) });
         assert!(harness.plain("x", p).is_err());
         assert_eq!(harness.read_committed(p).len(), 1);
         for from in [0, 2, 4] {
@@ -191,21 +194,21 @@ fn a_reload_on_a_full_disk_exposes_no_aborted_records_t_513() {
 
 #[test]
 fn a_read_during_a_quarantine_gets_a_retriable_error_t_513() {
-    use oncelog_store::faults::{DiskFault, Operation, Rule};
+    use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
     let (mut harness, p, _) = filled();
     let shared = Arc::clone(&harness.parts[&p].shared);
-    let then = Readable::of(p, Arc::clone(&shared));
+    let then = ReadableLog::of(p, Arc::clone(&shared));
     assert!(!then.is_replaced() && then.published.last_stable > 3);
     // The marker of what b wrote at offset 2 is where the damage is.
     harness.flip(p, 3);
     let dir = format!("{}/", harness.log_dir(p).display());
-    harness.disk.faults().add(Rule::once(Operation::Write, &dir, DiskFault::NoSpace));
+    harness.disk.faults().add(DiskFaultRule::once(Operation::Write, &dir, DiskFault::NoSpace));
     assert_eq!(harness.plain("x", p), Err(Refusal::KafkaStorageError));
     assert_eq!(harness.published(p).last_stable, 2);
     let aborted = |reader: &LogReader| reader.aborted(2, 3, ReadMode::Block).unwrap().unwrap().len();
     assert_eq!(aborted(&shared.reader().unwrap()), 0, "nothing of the damage is known");
     assert_eq!(aborted(&then.reader().unwrap()), 1, "the files of the view that was taken");
     assert!(then.is_replaced());
-    let now = Readable::of(p, shared);
+    let now = ReadableLog::of(p, shared);
     assert!(!now.is_replaced() && now.published == harness.published(p));
 }

@@ -2,7 +2,7 @@
 
 use oncelog_engine::coordinator::describe::KafkaTxnState;
 use oncelog_engine::{Outcome, PartitionId, Refusal};
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::mem_disk::PowerCut;
 
 use super::journal::{JOURNALS, with};
@@ -16,7 +16,7 @@ use crate::owners::partition::published::Availability;
 
 fn strike(harness: &Harness, operation: Operation, part: PartitionId, fault: DiskFault) {
     let dir = harness.log_dir(part).display().to_string();
-    harness.disk.faults().add(Rule::always(operation, &format!("{dir}/"), fault));
+    harness.disk.faults().add(DiskFaultRule::always(operation, &format!("{dir}/"), fault));
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn a_failed_sync_stops_the_process_without_a_reply() {
         let (mut harness, p, _, a) = ready(with(journal_bytes));
         harness.add("a", a, &[p]);
         let produced = harness.send_produce("a", (a, 0), p);
-        harness.disk.faults().add(Rule::always(Operation::Sync, "", DiskFault::Io));
+        harness.disk.faults().add(DiskFaultRule::always(Operation::Sync, "", DiskFault::Io));
         harness.run_until_idle();
         assert!(harness.broken.is_some());
         assert!(!harness.has_reply(produced));
@@ -105,7 +105,7 @@ fn a_failed_sync_of_a_marker_ends_the_process_and_the_next_one_writes_it() {
         while !harness.happened("mark at") {
             harness.step_anything();
         }
-        harness.disk.faults().add(Rule::always(Operation::Sync, "", DiskFault::Io));
+        harness.disk.faults().add(DiskFaultRule::always(Operation::Sync, "", DiskFault::Io));
         harness.run_until_idle();
         assert!(harness.broken.is_some() && !harness.has_reply(ended));
         harness.cut_and_restart(PowerCut::LoseAll, 0);
@@ -256,7 +256,10 @@ fn a_partition_whose_creation_hit_a_full_disk_is_durable_when_it_is_opened_later
         let mut harness = Harness::new(HarnessOptions::default());
         let p = harness.topic("t", 1)[0];
         for operation in [Operation::Create, Operation::Write, Operation::Rename] {
-            harness.disk.faults().add(Rule { after, ..Rule::once(operation, "t-0", DiskFault::NoSpace) });
+            harness
+                .disk
+                .faults()
+                .add(DiskFaultRule { after, ..DiskFaultRule::once(operation, "t-0", DiskFault::NoSpace) });
         }
         let mut answered = Vec::new();
         for n in 0..8 {

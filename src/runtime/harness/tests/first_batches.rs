@@ -1,12 +1,12 @@
 //! A producer sends its first two batches to a partition together, and the first gets a retriable error. The second
 //! must not be stored before it (KAFKA-14920).
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::samples::header;
 use oncelog_engine::partition::RetryCause;
 use oncelog_engine::{PartitionId, Producer, Refusal, ReplyTo};
 use oncelog_store::disk::Disk;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 
 use super::ordering::ready;
 use crate::harness::Harness;
@@ -27,7 +27,7 @@ fn submit(harness: &mut Harness, kind: Kind, (producer, sequence): (Producer, i3
         Kind::Transactional => harness.send_produce("a", (producer, sequence), part),
         Kind::Idempotent => {
             let (producer_id, producer_epoch) = (producer.id, producer.epoch);
-            let header = Header { producer_id, producer_epoch, base_sequence: sequence, ..header(1) };
+            let header = BatchHeader { producer_id, producer_epoch, base_sequence: sequence, ..header(1) };
             harness.send_append(header, None, "x", part)
         }
     }
@@ -69,7 +69,11 @@ fn when_there_is_no_disk_space_to_reload_the_partition() {
         harness.close(p);
         harness.plain("2", p).unwrap();
         let dir = harness.log_dir(p);
-        harness.disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), DiskFault::NoSpace));
+        harness.disk.faults().add(DiskFaultRule::always(
+            Operation::Write,
+            &format!("{}/", dir.display()),
+            DiskFault::NoSpace,
+        ));
         harness.disk.remove(&dir.join("partition.metadata")).unwrap();
         assert_eq!(harness.plain("x", p), Err(DISK_FULL));
         assert!(harness.parts[&p].lifecycle.waits_for_space());
@@ -86,7 +90,7 @@ fn when_there_is_no_disk_space_to_open_the_partition() {
         harness.add("a", a, &[q]);
         let dir = harness.log_dir(q);
         let disk = harness.disk.killed();
-        disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), DiskFault::NoSpace));
+        disk.faults().add(DiskFaultRule::always(Operation::Write, &format!("{}/", dir.display()), DiskFault::NoSpace));
         harness.restart(disk, usize::MAX);
         assert_eq!(send(&mut harness, kind, (a, 0), q), Err(DISK_FULL), "{kind:?}");
         harness.disk.faults().clear();
@@ -104,7 +108,7 @@ fn when_the_first_batch_was_refused_before_the_partition() {
     for kind in [Kind::Transactional, Kind::Idempotent] {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[p]);
-        let missed = Header { producer_id: a.id, producer_epoch: a.epoch, base_sequence: 0, ..header(1) };
+        let missed = BatchHeader { producer_id: a.id, producer_epoch: a.epoch, base_sequence: 0, ..header(1) };
         harness.deliver(Outgoing::Partition(p, PartitionMessage::Missed(Box::new(missed), RetryCause::Storage)));
         harness.run_until_idle();
         in_order(&mut harness, kind, a, p);
@@ -118,7 +122,7 @@ fn the_later_batches_of_a_known_producer_get_the_storage_error_too() {
         harness.add("a", a, &[p]);
         let first = send(&mut harness, kind, (a, 0), p).unwrap();
         let dir = format!("{}/", harness.log_dir(p).display());
-        harness.disk.faults().add(Rule::always(Operation::Write, &dir, DiskFault::NoSpace));
+        harness.disk.faults().add(DiskFaultRule::always(Operation::Write, &dir, DiskFault::NoSpace));
         assert_eq!(send(&mut harness, kind, (a, 1), p), Err(DISK_FULL), "{kind:?}");
         harness.disk.faults().clear();
         for sequence in 2..=5 {

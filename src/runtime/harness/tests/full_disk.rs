@@ -1,10 +1,10 @@
 //! Partitions on a full disk: markers use the reserve or stay pending, and the process keeps running.
 
 use oncelog_engine::coordinator::describe::KafkaTxnState;
-use oncelog_engine::history::Record;
+use oncelog_engine::history::HistoryRecord;
 use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
 use oncelog_store::disk::Disk;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::mem_disk::PowerCut;
 use oncelog_store::space::{ReserveRenewal, SpaceLimits};
 
@@ -177,7 +177,7 @@ fn a_reload_on_a_full_disk_is_not_fatal_and_keeps_grants_c_66() {
         harness.plain("2", p).unwrap();
         let dir = harness.log_dir(p).display().to_string();
         // The write fails, and so do the writes of the reload.
-        harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
+        harness.disk.faults().add(DiskFaultRule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
         harness.disk.remove(&harness.log_dir(p).join("partition.metadata")).unwrap();
         assert_eq!(harness.plain("x", p), Err(Refusal::KafkaStorageError));
         assert!(harness.broken.is_none() && harness.parts[&p].lifecycle.waits_for_space());
@@ -211,7 +211,11 @@ fn an_entry_of_the_history_leaves_out_refused_batches_t_630() {
             harness.produce("a", (a, sequence), p);
         }
         let dir = harness.log_dir(p);
-        harness.disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), DiskFault::NoSpace));
+        harness.disk.faults().add(DiskFaultRule::always(
+            Operation::Write,
+            &format!("{}/", dir.display()),
+            DiskFault::NoSpace,
+        ));
         if !can_reload {
             harness.disk.remove(&dir.join("partition.metadata")).unwrap();
         }
@@ -227,7 +231,7 @@ fn an_entry_of_the_history_leaves_out_refused_batches_t_630() {
         harness.run_until_idle();
         assert_eq!(harness.produced(refused), Err(Refusal::KafkaStorageError), "{what}");
         let row = harness.coordinator().waiting_rows(0).next().unwrap();
-        let Record::Entry(entry) = Record::read(&row.json) else { panic!("a gap: {what}") };
+        let HistoryRecord::Entry(entry) = HistoryRecord::read(&row.json) else { panic!("a gap: {what}") };
         let span = entry.wrote.values().flatten().next().map(|span| (span.first, span.end));
         assert_eq!(span, (stored > 0).then_some((Some(2), Some(4))), "{what}");
     }
@@ -268,7 +272,7 @@ fn an_orphan_in_a_partition_that_opens_late_is_aborted_then() {
     let disk = harness.disk.killed();
     // The writes that opening the partition needs fail.
     disk.remove(&dir.join("partition.metadata")).unwrap();
-    disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), DiskFault::NoSpace));
+    disk.faults().add(DiskFaultRule::always(Operation::Write, &format!("{}/", dir.display()), DiskFault::NoSpace));
     harness.restart(disk, usize::MAX);
     assert_eq!(harness.published(p).availability, Availability::Unloaded, "the disk is full");
     harness.disk.faults().clear();

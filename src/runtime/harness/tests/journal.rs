@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use oncelog_config::Durability;
 use oncelog_engine::group::{GroupReply, LeavingMember};
 use oncelog_engine::{Outcome, PartitionId, Refusal, ReplyTo, TopicId};
-use oncelog_store::Sizes;
+use oncelog_store::StoreSizes;
 use oncelog_store::disk::Disk;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::journal::{FILES, is_kept_file};
 use oncelog_store::mem_disk::PowerCut;
 
@@ -106,7 +106,7 @@ fn small_and_large_appends_are_all_acknowledged_in_order() {
         for step in (0..5).map(|n| steps >> (2 * n) & 3) {
             match step {
                 0 => requested.push(harness.send_plain("small", p)),
-                1 => requested.push(harness.send_plain(&"L".repeat(Sizes::REAL.entry_bytes), p)),
+                1 => requested.push(harness.send_plain(&"L".repeat(StoreSizes::REAL.entry_bytes), p)),
                 2 => harness.sync_part(p),
                 _ => harness.write_frame(),
             }
@@ -240,7 +240,7 @@ fn a_group_that_fails_is_neither_answered_nor_shown() {
     for (operation, fault) in [(Operation::Write, DiskFault::NoSpace), (Operation::Sync, DiskFault::Io)] {
         let (mut harness, p, ..) = ready(HarnessOptions::default());
         harness.plain("kept", p).unwrap();
-        harness.disk.faults().add(Rule::once(operation, "journal-", fault));
+        harness.disk.faults().add(DiskFaultRule::once(operation, "journal-", fault));
         let lost = harness.send_plain("lost", p);
         harness.run_until_idle();
         assert!(harness.broken.is_some() && !harness.has_reply(lost) && harness.high_watermark(p) == 1);

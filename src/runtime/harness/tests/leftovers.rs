@@ -8,7 +8,7 @@ use oncelog_engine::log::Incarnations;
 use oncelog_engine::log::epochs::partition_metadata;
 use oncelog_engine::{PartitionId, Refusal, TopicId};
 use oncelog_store::disk::Disk;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::journal::FILES;
 use oncelog_store::mem_disk::PowerCut;
 use oncelog_store::names::THIS_BOOT;
@@ -18,7 +18,7 @@ use crate::harness::store::FakeDb;
 use crate::harness::{Db, Harness};
 use crate::messages::{Outgoing, PartitionMessage};
 use crate::owners::partition::published::Availability;
-use crate::scheduler::partitions::Partitions;
+use crate::scheduler::partitions::PartitionTable;
 
 /// Differs from the topic ids that the harness generates.
 const AGAIN: TopicId = TopicId([9; 16]);
@@ -37,7 +37,7 @@ impl Harness {
 
     /// The topic is deleted, and its directories stay.
     fn delete_without_files(&mut self, name: &str) {
-        self.disk.faults().add(Rule::always(Operation::Rename, &format!("{name}-"), DiskFault::Io));
+        self.disk.faults().add(DiskFaultRule::always(Operation::Rename, &format!("{name}-"), DiskFault::Io));
         self.delete(name);
         self.disk.faults().clear();
     }
@@ -224,7 +224,7 @@ fn a_reload_begins_at_the_latest_recovery_point() {
     harness.close(p);
     // Batches below the recovery point are not verified again, so a wrong checksum there goes unnoticed.
     harness.disk.damage(Path::new("t-0/00000000000000000000.log"), |bytes| bytes[20] ^= 0xff).unwrap();
-    harness.disk.faults().add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
+    harness.disk.faults().add(DiskFaultRule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
     assert_eq!(harness.plain("b", p), Err(Refusal::KafkaStorageError));
     harness.disk.faults().clear();
     assert_eq!(harness.plain("b", p), Ok(1));
@@ -234,11 +234,11 @@ fn a_reload_begins_at_the_latest_recovery_point() {
 fn damage_is_listed_without_locking_the_partitions() {
     let (harness, parts) = harness_with(&["t"]);
     let partitions =
-        Partitions::new(part_settings(&harness.options, &Incarnations::up_to(0), &harness.disk), Clock::manual(0));
+        PartitionTable::new(part_settings(&harness.options, &Incarnations::up_to(0), &harness.disk), Clock::manual(0));
     let row = *harness.owner.as_ref().unwrap().state.part(parts[0]).unwrap();
     let source = source(&harness.log_disk(), &harness.options, &harness.catalog, &row).unwrap();
     assert_eq!(source.dir, PathBuf::from("t-0"));
-    partitions.add_damaged(parts[0], oncelog_store::error::Damage::of_content("why".to_owned()), source);
+    partitions.add_damaged(parts[0], oncelog_store::error::DataDamage::of_content("why".to_owned()), source);
     assert_eq!(partitions.damages().reasons(), ["why; nothing of it is served"]);
     partitions.remove(&parts);
     assert_eq!(partitions.damages().count(), 0);
@@ -249,7 +249,7 @@ fn a_deleted_partition_is_removed_before_its_directory_is_reused() {
     let (mut harness, parts) = harness_with(&["t"]);
     assert_eq!(harness.plain("a", parts[0]), Ok(0));
     let partitions =
-        Partitions::new(part_settings(&harness.options, &Incarnations::up_to(0), &harness.disk), Clock::manual(0));
+        PartitionTable::new(part_settings(&harness.options, &Incarnations::up_to(0), &harness.disk), Clock::manual(0));
     let row = *harness.owner.as_ref().unwrap().state.part(parts[0]).unwrap();
     partitions.add(parts[0], source(&harness.log_disk(), &harness.options, &harness.catalog, &row).unwrap());
     partitions.finish_drops("t-0".as_ref());

@@ -2,7 +2,7 @@
 
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::{Outcome, PartitionId, Refusal};
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
@@ -12,7 +12,7 @@ use crate::harness::requests::at;
 
 fn fail_writes(harness: &Harness, part: PartitionId) {
     let dir = harness.log_dir(part).display().to_string();
-    harness.disk.faults().add(Rule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
+    harness.disk.faults().add(DiskFaultRule::always(Operation::Write, &format!("{dir}/"), DiskFault::NoSpace));
 }
 
 #[test]

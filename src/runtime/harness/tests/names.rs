@@ -6,7 +6,7 @@ use std::sync::Arc;
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::{PartitionId, TopicId};
 use oncelog_store::disk::Disk;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::journal::FILES;
 use oncelog_store::log::{condemn_dir_of, write_topic_id};
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
@@ -68,7 +68,7 @@ fn the_move_survives_a_crash_at_every_step() {
 fn a_move_that_fails_stops_startup_and_is_finished_by_the_next() {
     for (operation, after) in [Operation::Rename, Operation::Sync].into_iter().flat_map(|one| [(one, 0), (one, 1)]) {
         let (mut harness, parts) = earlier(JOURNALS[0], false);
-        harness.disk.faults().add(Rule { after, ..Rule::once(operation, "", DiskFault::Io) });
+        harness.disk.faults().add(DiskFaultRule { after, ..DiskFaultRule::once(operation, "", DiskFault::Io) });
         harness.start(true);
         assert!(harness.broken.is_some(), "{operation:?} {after}");
         harness.kill_and_restart();

@@ -5,11 +5,11 @@ use std::path::Path;
 use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
 use oncelog_store::damage_notes::ReadAt;
 use oncelog_store::disk::Disk;
-use oncelog_store::error::Damage;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::error::DataDamage;
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::log::dirs_with_records;
 use oncelog_store::mem_disk::PowerCut;
-use oncelog_store::{Sizes, StoreError};
+use oncelog_store::{StoreError, StoreSizes};
 
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
@@ -17,7 +17,7 @@ use crate::harness::Harness;
 use crate::harness::build::HarnessOptions;
 use crate::harness::invariants::{all_idle, nothing_hangs};
 use crate::messages::Reply;
-use crate::owners::damage::Damages;
+use crate::owners::damage::DamageRegistry;
 use crate::owners::partition::published::Availability;
 
 /// Returns a harness with a transaction of `a` that has written to both partitions.
@@ -33,7 +33,7 @@ impl Harness {
     /// Restarts on a disk where every such call on the partition's files fails.
     fn restart_failing(&mut self, part: PartitionId, operation: Operation, fault: DiskFault) {
         let disk = self.disk.killed();
-        disk.faults().add(Rule::always(operation, &self.log_dir(part).display().to_string(), fault));
+        disk.faults().add(DiskFaultRule::always(operation, &self.log_dir(part).display().to_string(), fault));
         self.restart(disk, usize::MAX);
         assert_eq!(self.broken, None);
     }
@@ -106,7 +106,11 @@ fn an_orphan_is_aborted_even_if_its_log_stayed_closed_for_a_whole_run() {
     assert!(!harness.has_reply(sent));
     // The batch reaches the disk, and the row that allowed it does not.
     let disk = harness.disk.crash(PowerCut::LoseNothing);
-    disk.faults().add(Rule::always(Operation::List, &harness.log_dir(p).display().to_string(), DiskFault::NoMemory));
+    disk.faults().add(DiskFaultRule::always(
+        Operation::List,
+        &harness.log_dir(p).display().to_string(),
+        DiskFault::NoMemory,
+    ));
     harness.restart(disk, 0);
     harness.stop();
     harness.disk.faults().clear();
@@ -148,7 +152,7 @@ fn a_deferred_marker_does_not_end_the_next_transaction_while_another_partition_s
     for (first, second, visible) in [(Outcome::Commit, Outcome::Abort, 1), (Outcome::Abort, Outcome::Commit, 1)] {
         let (mut harness, p, q, a) = with_open_transaction(with(0));
         let disk = harness.disk.killed();
-        disk.faults().add(Rule::always(Operation::Read, ".log", DiskFault::Io));
+        disk.faults().add(DiskFaultRule::always(Operation::Read, ".log", DiskFault::Io));
         harness.restart(disk, usize::MAX);
         harness.send_end("a", a, first);
         harness.run_for(6_000);
@@ -208,7 +212,7 @@ fn an_abort_whose_records_a_power_cut_removed_does_not_end_the_next_transaction(
     assert_eq!(harness.fake().load().pending_markers[0].1.parts[&p].sealed_end, 4);
     // The damaged partition keeps the decision's row.
     let disk = harness.disk.crash(PowerCut::LoseAll);
-    disk.faults().add(Rule::always(Operation::Read, &harness.log_dir(q).display().to_string(), DiskFault::Io));
+    disk.faults().add(DiskFaultRule::always(Operation::Read, &harness.log_dir(q).display().to_string(), DiskFault::Io));
     harness.restart(disk, usize::MAX);
     harness.run_for(6_000);
     harness.add("a", a, &[p]);
@@ -226,7 +230,7 @@ fn a_single_failed_read_does_not_take_a_partition_out_of_service() {
         harness.plain("x", p).unwrap();
         harness.stop();
         harness.start(true);
-        harness.disk.faults().add(Rule::once(operation, "", DiskFault::Io));
+        harness.disk.faults().add(DiskFaultRule::once(operation, "", DiskFault::Io));
         assert_eq!(harness.plain("y", p), Ok(1), "{operation:?}");
         assert_eq!(harness.disk.faults().struck(), 1, "{operation:?}");
     }
@@ -237,14 +241,14 @@ fn a_failed_read_of_a_consumer_is_reported_until_it_succeeds() {
     let StoreError::Damaged(failed) = StoreError::from_read("t-0", &DiskFault::Io.error()) else {
         panic!("not damage")
     };
-    let flipped = &Damage::of_content("t-0 at byte 0: a wrong checksum".to_owned());
+    let flipped = &DataDamage::of_content("t-0 at byte 0: a wrong checksum".to_owned());
     for (errors, stays) in [([&failed, &failed], false), ([&failed, flipped], true), ([flipped, &failed], true)] {
         let (mut harness, p, ..) = ready(HarnessOptions::default());
         harness.plain("x", p).unwrap();
-        let damages = Damages::default();
+        let damages = DamageRegistry::default();
         let logged = errors.map(|why| damages.record(p, ReadAt::batch(0), why));
         assert_eq!(logged, [true, errors[0] != errors[1]], "{errors:?}");
-        harness.disk.faults().add(Rule::always(Operation::Read, ".log", DiskFault::Io));
+        harness.disk.faults().add(DiskFaultRule::always(Operation::Read, ".log", DiskFault::Io));
         damages.recheck(p, &harness.parts[&p].shared, 0, &mut || Ok(())).unwrap();
         assert_eq!(damages.count(), 1, "{errors:?}");
         harness.disk.faults().clear();
@@ -271,7 +275,7 @@ fn a_log_that_a_failed_syncfs_lost_is_never_settled() {
         write(&mut harness);
         harness.take_settlement();
         assert_eq!(harness.plain("during the syncfs", lost), Ok(1));
-        harness.disk.faults().add(Rule::once(Operation::Sync, "", DiskFault::Io));
+        harness.disk.faults().add(DiskFaultRule::once(Operation::Sync, "", DiskFault::Io));
         harness.flush_settlement();
         assert_eq!((harness.disk.faults().struck(), &harness.broken), (1, &None), "the busy logs are sound");
         for _ in 0..=later_settlements {
@@ -287,7 +291,7 @@ fn a_log_that_a_failed_syncfs_lost_is_never_settled() {
 #[test]
 fn a_busy_log_is_written_back_and_an_error_there_is_a_failed_flush() {
     for (records, fails, is_due) in [(1, false, false), (2, false, true), (2, true, true)] {
-        let sizes = Sizes { write_back_bytes: 1_500, ..Sizes::REAL };
+        let sizes = StoreSizes { write_back_bytes: 1_500, ..StoreSizes::REAL };
         let mut harness = Harness::new(HarnessOptions { sizes, ..HarnessOptions::default() });
         let part = harness.topic("t", 1)[0];
         assert_eq!(harness.plain("first", part), Ok(0));
@@ -295,7 +299,7 @@ fn a_busy_log_is_written_back_and_an_error_there_is_a_failed_flush() {
             harness.plain(&"x".repeat(1_000), part).unwrap();
         }
         if fails {
-            harness.disk.faults().add(Rule::once(Operation::Sync, ".log", DiskFault::Io));
+            harness.disk.faults().add(DiskFaultRule::once(Operation::Sync, ".log", DiskFault::Io));
         }
         assert_eq!([harness.write_back(), harness.write_back()], [is_due, false]);
         assert_eq!(harness.broken.is_some(), fails);
@@ -311,7 +315,7 @@ fn a_journal_that_cannot_be_examined_is_not_called_missing() {
     for fault in [DiskFault::Io, DiskFault::NoMemory] {
         let (mut harness, ..) = with_open_transaction(HarnessOptions::default());
         let disk = harness.disk.killed();
-        disk.faults().add(Rule::once(Operation::Stat, "journal-", fault));
+        disk.faults().add(DiskFaultRule::once(Operation::Stat, "journal-", fault));
         harness.restart(disk, usize::MAX);
         let why = harness.broken.clone().unwrap();
         assert!(why.contains("journal-0") && !why.contains("is missing"), "{why}");
@@ -324,7 +328,11 @@ fn a_log_that_cannot_be_examined_is_not_taken_to_be_empty() {
         let (harness, p, ..) = with_open_transaction(HarnessOptions::default());
         assert!(harness.disk.exists(Path::new("journal-0")).unwrap());
         assert_eq!(dirs_with_records(&harness.disk).unwrap().len(), 2);
-        harness.disk.faults().add(Rule::once(operation, &harness.log_dir(p).display().to_string(), DiskFault::Io));
+        harness.disk.faults().add(DiskFaultRule::once(
+            operation,
+            &harness.log_dir(p).display().to_string(),
+            DiskFault::Io,
+        ));
         dirs_with_records(&harness.disk).unwrap_err();
     }
 }

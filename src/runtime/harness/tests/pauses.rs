@@ -2,7 +2,7 @@
 
 use oncelog_engine::Outcome;
 use oncelog_engine::coordinator::describe::KafkaTxnState;
-use oncelog_engine::pauses::{PauseCause, Stall};
+use oncelog_engine::pauses::{BrokerStall, PauseCause};
 
 use super::ordering::ready;
 use crate::harness::Harness;
@@ -11,7 +11,7 @@ use crate::harness::requests::group;
 
 /// The coordinator has its turns meanwhile, as it does while it waits for a disk or a database.
 fn stall(harness: &mut Harness, cause: PauseCause, ms: i64) {
-    let stall = Stall { cause, since_mono_ms: harness.now.mono_ms };
+    let stall = BrokerStall { cause, since_mono_ms: harness.now.mono_ms };
     for _ in 0..ms / 200 {
         harness.advance(200);
         harness.owner.as_mut().unwrap().note_stalls(harness.now, [stall]);

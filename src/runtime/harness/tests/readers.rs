@@ -10,15 +10,15 @@ use oncelog_store::log::{LogRead, ReadMode};
 use super::damaged::aborting;
 use super::retention::small;
 use crate::harness::Harness;
-use crate::owners::partition::readable::{ReadFailure, Readable};
+use crate::owners::partition::readable::{ReadFailure, ReadableLog};
 
 impl Harness {
-    fn readable(&self, part: PartitionId) -> Readable {
-        Readable::of(part, Arc::clone(&self.parts[&part].shared))
+    fn readable(&self, part: PartitionId) -> ReadableLog {
+        ReadableLog::of(part, Arc::clone(&self.parts[&part].shared))
     }
 }
 
-impl Readable {
+impl ReadableLog {
     fn refused<T: std::fmt::Debug>(&self, from: Offset, done: Result<T, StoreError>) -> Refusal {
         match self.validate_read(from, done) {
             Err(ReadFailure::Refused(refusal)) => refusal,

@@ -1,7 +1,7 @@
 //! Recovery points keep the unverified bytes low, even with busy partitions or many of them.
 
 use oncelog_engine::{Outcome, PartitionId, Refusal};
-use oncelog_store::Sizes;
+use oncelog_store::StoreSizes;
 use oncelog_store::mem_disk::PowerCut;
 
 use crate::harness::Harness;
@@ -113,7 +113,7 @@ impl Harness {
 
 #[test]
 fn a_stalled_journal_stops_appends_at_the_bound_and_loses_none() {
-    const LARGE: usize = Sizes::REAL.entry_bytes + 1;
+    const LARGE: usize = StoreSizes::REAL.entry_bytes + 1;
     // The bytes of the first value and of the later ones, the number of partitions, and their bound in points.
     for (first, later, partitions, points) in [(1, 1, 1, 2), (1, LARGE, 1, 2), (LARGE, LARGE, 1, 3), (1, 1, 64, 32)] {
         let (one, attempts) = (later as u64 + A_BATCH, 40);

@@ -2,9 +2,9 @@
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "any other reply fails the test")]
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::samples::header;
-use oncelog_engine::log::Retention;
+use oncelog_engine::log::RetentionLimits;
 use oncelog_engine::log::segments::{FileKind, parse_file_name};
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedSet};
 use oncelog_store::disk::Disk;
@@ -20,9 +20,9 @@ use crate::owners::partition::published::Availability;
 /// A producer without a transactional id.
 const PLAIN: Producer = Producer { id: 4_000, epoch: 0 };
 /// Expires every record by age.
-pub(super) const ALL_OLD: Retention = Retention { age_ms: Some(10), bytes: None };
+pub(super) const ALL_OLD: RetentionLimits = RetentionLimits { age_ms: Some(10), bytes: None };
 /// Expires every record by size.
-const NO_BYTES: Retention = Retention { age_ms: None, bytes: Some(0) };
+const NO_BYTES: RetentionLimits = RetentionLimits { age_ms: None, bytes: Some(0) };
 
 /// Returns options with two or three batches per segment.
 pub(super) fn small() -> HarnessOptions {
@@ -32,7 +32,7 @@ pub(super) fn small() -> HarnessOptions {
 impl Harness {
     pub(super) fn send_idempotent(&mut self, sequence: i32, part: PartitionId) -> ReplyTo {
         let Producer { id, epoch } = PLAIN;
-        let header = Header { producer_id: id, producer_epoch: epoch, base_sequence: sequence, ..header(1) };
+        let header = BatchHeader { producer_id: id, producer_epoch: epoch, base_sequence: sequence, ..header(1) };
         self.send_append(header, None, &format!("plain {sequence}"), part)
     }
 
@@ -51,7 +51,7 @@ impl Harness {
     }
 
     /// Changes the topic's retention between a sweep and the arrival of its message.
-    fn retain_after(&mut self, part: PartitionId, retention: Option<Retention>) {
+    fn retain_after(&mut self, part: PartitionId, retention: Option<RetentionLimits>) {
         let config = log_config(&self.options, retention);
         self.deliver(Outgoing::Partition(part, PartitionMessage::Configure(config)));
         self.deliver(Outgoing::Partition(part, PartitionMessage::ApplyRetention));
@@ -171,17 +171,17 @@ fn nothing_is_deleted_before_the_new_log_start_is_on_disk() {
 fn segments_expire_by_age_and_size() {
     let (mut harness, p, ..) = ready(small());
     harness.fill(p, 9);
-    let young = Retention { age_ms: Some(1_000), bytes: None };
+    let young = RetentionLimits { age_ms: Some(1_000), bytes: None };
     harness.retain(p, young);
     harness.run_until_idle();
     assert_eq!(harness.log_start(p), 0, "T-543: not above the limit");
-    harness.retain(p, Retention { age_ms: None, bytes: Some(250) });
+    harness.retain(p, RetentionLimits { age_ms: None, bytes: Some(250) });
     harness.run_until_idle();
     let kept = harness.log_start(p);
     assert!(kept > 0 && kept < 9, "{kept}");
     assert_eq!(harness.offsets(p), (kept..9).collect::<Vec<_>>());
     harness.check_files(p, "by size");
-    harness.retain(p, Retention { age_ms: None, bytes: Some(250) });
+    harness.retain(p, RetentionLimits { age_ms: None, bytes: Some(250) });
     harness.run_until_idle();
     assert_eq!(harness.log_start(p), kept, "once");
     harness.advance(1);

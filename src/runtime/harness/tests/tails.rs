@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use oncelog_engine::{Outcome, PartitionId, Refusal};
-use oncelog_store::Sizes;
+use oncelog_store::StoreSizes;
 use oncelog_store::disk::Disk;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::journal::{BLOCK_BYTES, FILES};
 use oncelog_store::mem_disk::PowerCut;
 use oncelog_store::names::THIS_BOOT;
@@ -116,11 +116,11 @@ fn a_restart_after_a_failed_flush_counts_as_a_power_cut() {
     for (journal_bytes, can_remove) in JOURNALS.into_iter().flat_map(|bytes| [(bytes, true), (bytes, false)]) {
         let (mut harness, part) = plain(journal_bytes);
         harness.settle();
-        harness.disk.faults().add(Rule::once(Operation::Sync, ".log", DiskFault::Io));
+        harness.disk.faults().add(DiskFaultRule::once(Operation::Sync, ".log", DiskFault::Io));
         if !can_remove {
-            harness.disk.faults().add(Rule::always(Operation::Remove, THIS_BOOT, DiskFault::Io));
+            harness.disk.faults().add(DiskFaultRule::always(Operation::Remove, THIS_BOOT, DiskFault::Io));
         }
-        harness.send_plain(&"L".repeat(Sizes::REAL.entry_bytes), part);
+        harness.send_plain(&"L".repeat(StoreSizes::REAL.entry_bytes), part);
         harness.run_until_idle();
         assert!(harness.broken.is_some() && harness.disk.has_lost_writes());
         assert_eq!(harness.disk.exists(Path::new(THIS_BOOT)).unwrap(), !can_remove);

@@ -7,7 +7,7 @@ use oncelog_engine::dice::seeds;
 use oncelog_engine::log::segments::FileKind;
 use oncelog_engine::{Outcome, PartitionId, Refusal, SortedSet, TopicId};
 use oncelog_store::disk::Disk;
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::mem_disk::PowerCut;
 
 use super::ordering::ready;
@@ -71,7 +71,7 @@ fn a_fault_at_any_write_of_it_loses_nothing_and_damages_nothing() {
             let (mut harness, p, ..) = ready(small());
             harness.fill(p, 10);
             let dir = harness.log_dir(p).display().to_string();
-            harness.disk.faults().add(Rule { after, ..Rule::once(operation, &dir, fault) });
+            harness.disk.faults().add(DiskFaultRule { after, ..DiskFaultRule::once(operation, &dir, fault) });
             harness.retain(p, ALL_OLD);
             harness.run_until_idle();
             let what = format!("{fault:?} at {operation:?} {after}");
@@ -143,7 +143,7 @@ fn a_turn_that_hits_a_full_disk_moves_nothing() {
     let requested = harness.send_delete_records(p, 8);
     let refused = harness.send_idempotent(10, p);
     let dir = harness.log_dir(p).display().to_string();
-    harness.disk.faults().add(Rule::once(Operation::Write, &dir, DiskFault::NoSpace));
+    harness.disk.faults().add(DiskFaultRule::once(Operation::Write, &dir, DiskFault::NoSpace));
     harness.run_until_idle();
     assert_eq!(harness.produced(refused), Err(Refusal::KafkaStorageError));
     assert_eq!(harness.log_started(requested), Err(Refusal::KafkaStorageError), "its snapshot included the batch");

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncelog_engine::access::{Access, Acl, CredentialChange, SaltSecret};
+use oncelog_engine::access::{AccessRules, Acl, CredentialChange, SaltSecret};
 use oncelog_engine::catalog::{
     CatalogError, ChangeConfigs, CreateTopic, GrowTopic, Reassignment, ResourceKind, Topic, TopicPlan,
 };
@@ -12,8 +12,8 @@ use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::group::STATE_NAMES;
 use oncelog_engine::quota::QuotaChange;
 use oncelog_engine::txn::end::MarkerState;
-use oncelog_engine::txn::lost::Stage;
-use oncelog_engine::txn::{LAST_EPOCH, Ongoing, Txn};
+use oncelog_engine::txn::lost::LostStage;
+use oncelog_engine::txn::{LAST_EPOCH, OngoingTxn, TxnMetadata};
 use oncelog_engine::{Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId, TopicName, TransactionalId};
 
 use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel, ROWS_PER_TURN};
@@ -270,7 +270,7 @@ impl Coordinator {
 
     /// Publishes a changed access snapshot ahead of the turn's replies. It waits for the disk even with relaxed
     /// durability, because a power cut must not bring back a revoked permission or password.
-    pub(super) fn publish_access(&self, before: &Arc<Access>, turn: &mut CoordinatorTurn) {
+    pub(super) fn publish_access(&self, before: &Arc<AccessRules>, turn: &mut CoordinatorTurn) {
         if !Arc::ptr_eq(before, self.state.access()) {
             turn.needs = FlushLevel::Disk;
             turn.held.push(Outgoing::Access(Arc::clone(self.state.access())));
@@ -345,8 +345,8 @@ impl Coordinator {
                 self.describe_txns(&owners.collect::<Vec<_>>())
             }
             StateQuery::GroupsWithoutOffsets(id) => {
-                let open = self.state.txns.get(id).and_then(Txn::ongoing);
-                Reply::GroupIds(open.map(Ongoing::groups_without_offsets).unwrap_or_default())
+                let open = self.state.txns.get(id).and_then(TxnMetadata::ongoing);
+                Reply::GroupIds(open.map(OngoingTxn::groups_without_offsets).unwrap_or_default())
             }
             StateQuery::Unfinished => Reply::Unfinished(
                 self.state.all_unfinished().filter(|kept| !self.state.is_repeated(&kept.txn)).collect(),
@@ -405,7 +405,7 @@ impl Coordinator {
             }
         }
         for kept in self.state.all_unfinished() {
-            if let Stage::Lost { commit_wall_ms } = kept.txn.stage
+            if let LostStage::Lost { commit_wall_ms } = kept.txn.stage
                 && kept.txn.may_need_operator()
             {
                 gauges.lost_commits = gauges.lost_commits.saturating_add(1);

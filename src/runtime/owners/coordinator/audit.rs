@@ -5,7 +5,7 @@ use std::sync::Arc;
 use oncelog_engine::{GroupId, Now, Offset, PartitionId, ReplyTo, SortedMap};
 
 use super::{AfterCommit, Coordinator, Effects};
-use crate::audit::{AuditLines, Author, Consuming, MovedOffset, moved_offsets};
+use crate::audit::{AuditLines, ChangeAuthor, CommitterKind, MovedOffset, moved_offsets};
 use crate::messages::{Command, ShareCommand};
 
 impl Effects {
@@ -40,7 +40,7 @@ impl Coordinator {
     pub(super) fn run_audited(
         &mut self,
         to: ReplyTo,
-        author: &Author,
+        author: &ChangeAuthor,
         command: &Arc<Command>,
         now: Now,
         effects: &mut Effects,
@@ -54,7 +54,7 @@ impl Coordinator {
         effects.author = None;
         if let Some((group, before)) = offsets {
             let moved = self.moved_since(group, before);
-            let is_notable = |moved: &MovedOffset| author.consuming != Consuming::Yes || moved.after < moved.before;
+            let is_notable = |moved: &MovedOffset| author.consuming != CommitterKind::Yes || moved.after < moved.before;
             if moved.iter().any(is_notable) {
                 let moved = moved_offsets(self.state.catalog(), &moved);
                 effects.audit(|| Some(format!("offsets changed: group {:?}, {moved}", group.as_str())));

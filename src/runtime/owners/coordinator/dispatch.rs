@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use oncelog_engine::txn::end::{EndCause, Resolution};
+use oncelog_engine::txn::end::{EndCause, TxnResolution};
 use oncelog_engine::txn::init::InitRequest;
-use oncelog_engine::txn::late::Kind;
-use oncelog_engine::txn::{Addition, TxnClaim};
+use oncelog_engine::txn::late::RequestKind;
+use oncelog_engine::txn::{TxnAddition, TxnClaim};
 use oncelog_engine::{Now, Producer, Refusal, ReplyTo};
 
 use super::{Coordinator, Effects};
@@ -41,7 +41,7 @@ impl Coordinator {
             }
             Command::StageOffsets(stage) => self.stage_offsets(to, command, stage, now, effects),
             Command::EndTxn { id, producer, outcome, protocol, .. } => {
-                let requested = Resolution { outcome: *outcome, cause: EndCause::Client, protocol: *protocol };
+                let requested = TxnResolution { outcome: *outcome, cause: EndCause::Client, protocol: *protocol };
                 self.end_txn(to, command, TxnClaim { id, producer: *producer }, requested, now, effects)
             }
             Command::WriteMarkers { mark, parts } => self.write_admin_markers(mark, parts, now, effects),
@@ -96,13 +96,19 @@ impl Coordinator {
     #[expect(clippy::wildcard_enum_match_arm, reason = "no other command acts on a transaction for a producer")]
     pub(super) fn check_origin(&mut self, command: &Command) -> Result<(), Refusal> {
         let (id, producer, kind, sender) = match command {
-            Command::InitProducer { id: Some(id), client, .. } => (id, None, Kind::Init, client),
+            Command::InitProducer { id: Some(id), client, .. } => (id, None, RequestKind::Init, client),
             Command::Add { id, producer, addition, client, is_implicit: false } => {
-                let kind = if matches!(addition, Addition::Group(_)) { Kind::AddOffsets } else { Kind::AddPartitions };
+                let kind = if matches!(addition, TxnAddition::Group(_)) {
+                    RequestKind::AddOffsets
+                } else {
+                    RequestKind::AddPartitions
+                };
                 (id, Some(*producer), kind, client)
             }
-            Command::EndTxn { id, producer, outcome, client, .. } => (id, Some(*producer), Kind::End(*outcome), client),
-            Command::StageOffsets(stage) => (&stage.id, Some(stage.producer), Kind::Offsets, &stage.client),
+            Command::EndTxn { id, producer, outcome, client, .. } => {
+                (id, Some(*producer), RequestKind::End(*outcome), client)
+            }
+            Command::StageOffsets(stage) => (&stage.id, Some(stage.producer), RequestKind::Offsets, &stage.client),
             _ => return Ok(()),
         };
         sender.as_ref().map_or(Ok(()), |sender| self.state.check_origin(id, producer, kind, sender.origin))

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use oncelog_engine::txn::TxnClaim;
-use oncelog_engine::txn::end::{EndCause, EndCheck, Resolution};
+use oncelog_engine::txn::end::{EndCause, EndCheck, TxnResolution};
 use oncelog_engine::{Now, ReplyTo};
 
 use super::end_txn::{EndRequest, SealAttempt};
@@ -76,7 +76,7 @@ impl Coordinator {
         let Ok((EndCheck::Decide, number)) = self.state.check_end(TxnClaim { id, producer }, outcome, protocol) else {
             return None;
         };
-        let resolution = Resolution { outcome, cause: EndCause::Client, protocol };
+        let resolution = TxnResolution { outcome, cause: EndCause::Client, protocol };
         let request = EndRequest { caller: Some((to, Arc::clone(command))), resolution, client: None, author: None };
         Some(SealAttempt { id: id.clone(), number, request })
     }

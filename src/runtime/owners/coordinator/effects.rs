@@ -3,20 +3,20 @@
 use std::sync::Arc;
 
 use oncelog_engine::coordinator::clients::TxnClient;
-use oncelog_engine::coordinator::overtaking::Overtaking;
+use oncelog_engine::coordinator::overtaking::OvertakingCommit;
 use oncelog_engine::coordinator::reset::ResetSummary;
 use oncelog_engine::coordinator::rows::PartitionRow;
-use oncelog_engine::probe::Observation;
-use oncelog_engine::txn::Ongoing;
-use oncelog_engine::txn::end::Resolution;
+use oncelog_engine::probe::ProbeObservation;
+use oncelog_engine::txn::OngoingTxn;
+use oncelog_engine::txn::end::TxnResolution;
 use oncelog_engine::{GroupId, Now, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
 
 use super::end_txn::SealAttempt;
 use super::waiting::WaitingRequest;
 use super::{Coordinator, CoordinatorTurn};
-use crate::audit::{AuditLines, Author};
-use crate::events::fencing::Fencing;
-use crate::events::{Decision, Event};
+use crate::audit::{AuditLines, ChangeAuthor};
+use crate::events::fencing::FencingEvent;
+use crate::events::{Event, TxnDecision};
 use crate::messages::{Outgoing, Reply};
 
 /// The lists of a turn are kept for the next one, unless they have room for more than this.
@@ -36,7 +36,7 @@ pub(super) struct Effects {
     /// While a command with an author runs, what it has changed.
     pub(super) audited: Option<Vec<String>>,
     /// That command's author.
-    pub(super) author: Option<Box<Author>>,
+    pub(super) author: Option<Box<ChangeAuthor>>,
     /// For each step with an action, the lengths of the three lists after it. The messages of a step precede those of its
     /// actions, and follow those of an earlier step's actions.
     step_ends: Vec<[usize; 3]>,
@@ -61,7 +61,7 @@ impl Effects {
         self.after_commit.push(AfterCommit::Emit(event));
     }
 
-    pub(super) fn fenced(&mut self, fencing: Fencing) {
+    pub(super) fn fenced(&mut self, fencing: FencingEvent) {
         self.after_commit.push(AfterCommit::Fenced(Box::new(fencing)));
     }
 }
@@ -80,15 +80,15 @@ pub(super) enum AfterCommit {
     StartEnding(SealAttempt),
     Decided {
         id: TransactionalId,
-        decision: Decision,
-        resolution: Resolution,
+        decision: TxnDecision,
+        resolution: TxnResolution,
         /// The id's producer right after the decision. A later step of the turn may replace it.
         next: Producer,
         /// The group for which the metrics count the transaction.
         group: Option<GroupId>,
     },
     /// Counts an abort for the diagnosis of groups.
-    Aborted(TransactionalId, Box<Ongoing>),
+    Aborted(TransactionalId, Box<OngoingTxn>),
     /// Makes a request wait until the id's decision is complete.
     Wait {
         id: TransactionalId,
@@ -107,13 +107,13 @@ pub(super) enum AfterCommit {
         deletes_topics: bool,
         replies: Vec<Outgoing>,
     },
-    Fenced(Box<Fencing>),
-    Overtaken(Box<Overtaking>),
+    Fenced(Box<FencingEvent>),
+    Overtaken(Box<OvertakingCommit>),
     /// Tells the probe, if it is armed.
     Observed {
         group: GroupId,
         client: Option<Arc<TxnClient>>,
-        observation: Observation,
+        observation: ProbeObservation,
     },
     Emit(Event<'static>),
 }

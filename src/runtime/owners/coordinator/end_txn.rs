@@ -6,7 +6,7 @@
 //! here and below.
 //!
 //! `api/end_txn.rs` decodes an EndTxn and calls `Broker::end_txn`. The `Router` registers a pending reply and puts the
-//! command into the coordinator's `Inbox`, and [`Coordinator::turn`] dispatches it to this file.
+//! command into the coordinator's `CoordinatorInbox`, and [`Coordinator::turn`] dispatches it to this file.
 //!
 //! 1. **Validate.** `CoordinatorState::check_end` checks the producer id, the epoch and the transaction's state. The usual
 //!    EndTxn passes that check in `early_end.rs`, and goes straight to step 2. Every other one reaches `end_txn`, where a
@@ -28,7 +28,7 @@
 //!    reply, which `Router::deliver` hands to `Broker::end_txn`. The next decision's commit removes the list of markers.
 //!
 //! Steps 2 to 5 emit [`Event`]s, which log lines, metrics, traces and the console's timelines read. For a commit
-//! the order is `EndRequested`, `Sealed`, `Decided`, `MarkerRequested`, `MarkerAppended`, `MarkerReported`,
+//! the order is `EndRequested`, `SealedPartition`, `Decided`, `MarkerRequested`, `MarkerAppended`, `MarkerReported`,
 //! `Completed`, `Finished`.
 
 use std::sync::Arc;
@@ -38,23 +38,23 @@ use smallvec::SmallVec;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::sorted::Entry;
+use oncelog_engine::sorted::MapEntry;
 use oncelog_engine::txn::end::{
-    EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, Resolution, after_failure,
+    EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, TxnResolution, after_failure,
 };
 use oncelog_engine::txn::lost::{AbortedBy, TxnRecords};
-use oncelog_engine::txn::{Addition, Ongoing, Txn, TxnClaim};
+use oncelog_engine::txn::{OngoingTxn, TxnAddition, TxnClaim, TxnMetadata};
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedMap, TransactionalId};
 
 use super::history::EntrySpace;
 use super::waiting::{OnCompletion, WaitingRequest};
 use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, Step, TrySeal};
-use crate::audit::Author;
-use crate::events::{Decision, Event};
+use crate::audit::ChangeAuthor;
+use crate::events::{Event, TxnDecision};
 use crate::messages::CoordinatorFault;
 use crate::messages::{
     Command, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Reply, SealReport, SealState,
-    Sealed,
+    SealedPartition,
 };
 
 // ---- 1. Validate ----
@@ -63,11 +63,11 @@ use crate::messages::{
 pub(super) struct EndRequest {
     /// The waiting caller and its command. A timeout has no caller, and a new producer is told to retry instead.
     pub(super) caller: Option<(ReplyTo, Arc<Command>)>,
-    pub(super) resolution: Resolution,
+    pub(super) resolution: TxnResolution,
     /// The client that is taking over the transactional id, if any.
     pub(super) client: Option<Arc<TxnClient>>,
     /// The operator who asks for an abort.
-    pub(super) author: Option<Box<Author>>,
+    pub(super) author: Option<Box<ChangeAuthor>>,
 }
 
 impl Coordinator {
@@ -77,7 +77,7 @@ impl Coordinator {
         to: ReplyTo,
         command: &Arc<Command>,
         claimed: TxnClaim<'_>,
-        resolution: Resolution,
+        resolution: TxnResolution,
         now: Now,
         effects: &mut Effects,
     ) {
@@ -95,7 +95,7 @@ impl Coordinator {
         }
         match checked {
             Ok((EndCheck::Decide, number)) => self.request_end(id, number, request(), effects),
-            Ok((EndCheck::EndEmpty, _)) => match self.add(command, claimed, &Addition::of_parts([]), now, effects) {
+            Ok((EndCheck::EndEmpty, _)) => match self.add(command, claimed, &TxnAddition::of_parts([]), now, effects) {
                 Ok(begun) => self.request_end(id, begun.number, request(), effects),
                 Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
             },
@@ -116,7 +116,7 @@ impl Coordinator {
 
     /// Aborts a transaction that has outlived its timeout.
     pub(super) fn time_out(&mut self, id: &TransactionalId, effects: &mut Effects) {
-        if let Some(number) = self.state.txns.get(id).and_then(Txn::ongoing).map(|ongoing| ongoing.number) {
+        if let Some(number) = self.state.txns.get(id).and_then(TxnMetadata::ongoing).map(|ongoing| ongoing.number) {
             let request =
                 EndRequest { caller: None, resolution: self.abort_for(EndCause::Timeout), client: None, author: None };
             self.request_end(id, number, request, effects);
@@ -124,13 +124,13 @@ impl Coordinator {
     }
 
     /// Returns an abort that the producer did not request. Only after a timeout can it continue (T-607e).
-    pub(super) fn abort_for(&self, cause: EndCause) -> Resolution {
+    pub(super) fn abort_for(&self, cause: EndCause) -> TxnResolution {
         let protocol = if cause == EndCause::Timeout {
             self.settings.config.transactions.protocol()
         } else {
             TxnProtocol::Classic
         };
-        Resolution { outcome: Outcome::Abort, cause, protocol }
+        TxnResolution { outcome: Outcome::Abort, cause, protocol }
     }
 
     /// Starts every end of a transaction. Later steps of this turn must already see the id as ending, or they could
@@ -154,12 +154,12 @@ impl Coordinator {
 
     /// Like [`is_ending`](Self::is_ending), but only up to the decision.
     fn is_sealing(&self, id: &TransactionalId) -> bool {
-        let is_sealing = |open: &Ongoing| {
+        let is_sealing = |open: &OngoingTxn| {
             self.ending_this_turn.contains(&open.number)
                 || self.endings.get(id).is_some_and(|ending| ending.number == open.number)
         };
         let is_any = !self.ending_this_turn.is_empty() || self.endings.contains_key(id);
-        is_any && self.state.txns.get(id).and_then(Txn::ongoing).is_some_and(is_sealing)
+        is_any && self.state.txns.get(id).and_then(TxnMetadata::ongoing).is_some_and(is_sealing)
     }
 
     pub(super) fn is_being_fenced(&self, id: &TransactionalId) -> bool {
@@ -215,7 +215,7 @@ impl Coordinator {
             refuse(turn, &request, Refusal::ConcurrentTransactions);
             return None;
         };
-        let Resolution { outcome, cause, .. } = request.resolution;
+        let TxnResolution { outcome, cause, .. } = request.resolution;
         if cause != EndCause::Client {
             self.state.pause_timeout(&id);
         }
@@ -250,8 +250,8 @@ impl Coordinator {
             requested_mono_ms: now.mono_ms,
         };
         let ending = match self.endings.entry(id) {
-            Entry::Vacant(place) => place.insert(ending),
-            Entry::Occupied(stale) => {
+            MapEntry::Vacant(place) => place.insert(ending),
+            MapEntry::Occupied(stale) => {
                 *stale = ending;
                 stale
             }
@@ -266,7 +266,7 @@ impl Coordinator {
         turn: &mut CoordinatorTurn,
     ) -> Option<&mut Ending> {
         let ending = self.endings.get_mut(id)?;
-        let Resolution { outcome, cause, .. } = request.resolution;
+        let TxnResolution { outcome, cause, .. } = request.resolution;
         let differs = |earlier: &EndRequest| {
             earlier.resolution.cause == EndCause::Client && earlier.resolution.outcome != outcome
         };
@@ -291,7 +291,10 @@ impl Coordinator {
     }
 
     /// Records a partition's seal report, and returns the `Decide` step if the decision is now ready.
-    pub(super) fn on_sealed(&mut self, Sealed { id, number, attempt, part, state, records }: Sealed) -> Option<Step> {
+    pub(super) fn on_sealed(
+        &mut self,
+        SealedPartition { id, number, attempt, part, state, records }: SealedPartition,
+    ) -> Option<Step> {
         let is_current = |ending: &&mut Ending| ending.number == number && ending.attempt == attempt;
         let ending = self.endings.get_mut(&id).filter(is_current)?;
         let seal = ending.seals.get_mut(&part)?;
@@ -326,7 +329,7 @@ fn refuse(turn: &mut CoordinatorTurn, request: &EndRequest, refusal: Refusal) {
 impl Ending {
     /// Returns the decision if the seals allow it now. A commit needs all of the transaction's records on disk. An
     /// abort only needs every grant closed.
-    fn ready_decision(&self) -> Option<Resolution> {
+    fn ready_decision(&self) -> Option<TxnResolution> {
         let request = self.fencing().or_else(|| self.requests.first())?;
         let ready = |seal: &SealReport| match seal.state {
             SealState::Requested => false,
@@ -401,12 +404,12 @@ impl Coordinator {
     pub(super) fn on_decided(
         &mut self,
         id: &TransactionalId,
-        decision: Decision,
-        resolution: Resolution,
+        decision: TxnDecision,
+        resolution: TxnResolution,
         next: Producer,
         turn: &mut CoordinatorTurn,
     ) {
-        let Decision { decision_id, outcome, now, .. } = decision;
+        let TxnDecision { decision_id, outcome, now, .. } = decision;
         let mut ending = self.endings.remove(id);
         for request in ending.iter_mut().flat_map(|ending| &mut ending.requests) {
             let Some((to, command)) = request.caller.take() else { continue };

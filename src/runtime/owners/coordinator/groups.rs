@@ -3,17 +3,17 @@
 use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::groups::GroupEffects;
 use oncelog_engine::coordinator::offsets::OffsetReset;
-use oncelog_engine::coordinator::overtaking::Overtaking;
+use oncelog_engine::coordinator::overtaking::OvertakingCommit;
 use oncelog_engine::group::GroupReply;
 use oncelog_engine::group::consumer::HeartbeatRequest;
 use oncelog_engine::group::streams::StreamsRequest;
-use oncelog_engine::group::{AnyGroup, Group};
+use oncelog_engine::group::{AnyGroup, ClassicGroup};
 use oncelog_engine::history::MoveCause;
-use oncelog_engine::probe::{Observation, SentOffset};
+use oncelog_engine::probe::{ProbeObservation, SentOffset};
 use oncelog_engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
 
 use super::{AfterCommit, Coordinator, Effects, ROWS_PER_TURN};
-use crate::audit::Consuming;
+use crate::audit::CommitterKind;
 use crate::audit::moved_offsets;
 use crate::events::Event;
 use crate::messages::{CommitOffsets, Outgoing, Reply};
@@ -62,13 +62,13 @@ impl Coordinator {
         let probed = self.probed_offsets(group, offsets);
         let before = self.state.offsets_before(group, &mut offsets.iter().map(|(part, _)| *part));
         let overtaken = self.state.commit_offsets(group, claim, offsets, *retention_ms, now)?;
-        let is_consumer =
-            claim.has_generation() || effects.author.as_ref().is_some_and(|author| author.consuming != Consuming::No);
+        let is_consumer = claim.has_generation()
+            || effects.author.as_ref().is_some_and(|author| author.consuming != CommitterKind::No);
         self.record_moves(before, if is_consumer { MoveCause::Commit } else { MoveCause::Reset }, now, effects);
         if let Some(sent) = probed
             && claim.has_generation()
         {
-            effects.observe(group, None, Observation::Committed(sent));
+            effects.observe(group, None, ProbeObservation::Committed(sent));
         }
         for overtaking in overtaken {
             effects.after_commit.push(AfterCommit::Overtaken(Box::new(overtaking)));
@@ -90,7 +90,7 @@ impl Coordinator {
         effects.reply_result(to, reset);
     }
 
-    pub(super) fn on_overtaken(&mut self, overtaking: &Overtaking) {
+    pub(super) fn on_overtaken(&mut self, overtaking: &OvertakingCommit) {
         let is_first = self.state.note_overtaking(overtaking);
         let Some((topic, index)) = self.state.catalog().part(overtaking.key.part) else { return };
         let client = self.state.client_of(&overtaking.id).map(|last| last.client.clone());
@@ -101,10 +101,10 @@ impl Coordinator {
             client: client.as_deref(),
             is_first,
         });
-        let Overtaking { ref key, committed, sent: offset, .. } = *overtaking;
+        let OvertakingCommit { ref key, committed, sent: offset, .. } = *overtaking;
         let sent =
             SentOffset { part: key.part, topic: topic.name.clone(), index, committed, has_committed: true, offset };
-        self.on_observed(&key.group, client, Observation::Overtaken(sent));
+        self.on_observed(&key.group, client, ProbeObservation::Overtaken(sent));
     }
 
     pub(super) fn fetch_offsets(
@@ -132,8 +132,9 @@ impl Coordinator {
     }
 
     pub(super) fn describe_groups(&self, ids: &[GroupId]) -> Reply {
-        let one =
-            |id: &GroupId| (id.clone(), self.state.groups.get(id).and_then(AnyGroup::classic).map(Group::describe));
+        let one = |id: &GroupId| {
+            (id.clone(), self.state.groups.get(id).and_then(AnyGroup::classic).map(ClassicGroup::describe))
+        };
         Reply::Groups(ids.iter().map(one).collect())
     }
 
@@ -156,7 +157,7 @@ impl Coordinator {
         let on_record = self.state.offsets_before(id, &mut before.keys().copied());
         self.state.delete_group(id)?;
         self.record_moves(on_record, MoveCause::Deletion, now, effects);
-        effects.observe(id, None, Observation::Deleted);
+        effects.observe(id, None, ProbeObservation::Deleted);
         let moved = moved_offsets(self.state.catalog(), &self.moved_since(id, before));
         effects.audit(|| Some(format!("group deleted: {:?}, offsets [{moved}]", id.as_str())));
         Ok(())

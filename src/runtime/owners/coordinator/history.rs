@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use oncelog_engine::coordinator::history::WriterState;
 use oncelog_engine::coordinator::moves::OffsetsBefore;
-use oncelog_engine::history::{Client, Entry, FenceCause, Fenced, MoveCause};
+use oncelog_engine::history::{FenceCause, FencingRecord, HistoryClient, HistoryEntry, MoveCause};
 use oncelog_engine::{Now, PartitionId, Producer, ReplyTo, TransactionalId};
 use oncelog_metrics::{FencingReason, PreviousClient};
 use oncelog_store::meta::RowFormat;
 
 use super::{Coordinator, CoordinatorTurn, Effects, Phase, Step};
-use crate::audit::Author;
-use crate::events::fencing::Fencing;
+use crate::audit::ChangeAuthor;
+use crate::events::fencing::FencingEvent;
 use crate::messages::{
     CoordinatorMessage, HistoryCommand, MoveLogStart, Outgoing, PartitionMessage, Reply, TakenRecords,
 };
@@ -48,7 +48,7 @@ pub(super) enum EntrySpace {
 }
 
 impl Coordinator {
-    pub(super) fn record(&mut self, entry: Entry, space: EntrySpace, now: Now) {
+    pub(super) fn record(&mut self, entry: HistoryEntry, space: EntrySpace, now: Now) {
         match space {
             EntrySpace::Assumed => self.state.record(entry, now),
             EntrySpace::Lacking => self.state.record_gap(now),
@@ -75,34 +75,34 @@ impl Coordinator {
         now: Now,
         effects: &Effects,
     ) {
-        let by = before.as_ref().and(effects.author.as_deref()).map(Client::from);
+        let by = before.as_ref().and(effects.author.as_deref()).map(HistoryClient::from);
         self.state.record_moves(before, cause, by.as_ref(), now);
     }
 
     /// Records who took the id. A timeout needs no record beside its entry. A producer that aborts its own transaction by
     /// InitProducerId fences nobody, and neither does a program that has left between transactions and comes back.
-    pub(super) fn record_fencing(&mut self, fencing: &Fencing, author: Option<&Author>) {
-        let Fencing { id, old, new, reason, old_client, new_client, aborts, now } = fencing;
+    pub(super) fn record_fencing(&mut self, fencing: &FencingEvent, author: Option<&ChangeAuthor>) {
+        let FencingEvent { id, old, new, reason, old_client, new_client, aborts, now } = fencing;
         let old_client = old_client.as_ref().map(|last| &*last.client);
         let previous = self.events.previous_client(fencing);
         let (fenced, by) = match new_client.as_deref() {
             Some(_) if previous == Some(PreviousClient::Same) && !aborts => return,
             Some(client) if Some(client) == old_client => return,
-            Some(client) => (FenceCause::Takeover, Some(Client::from(client))),
+            Some(client) => (FenceCause::Takeover, Some(HistoryClient::from(client))),
             None if *reason == FencingReason::TimeoutBump => return,
-            None => (FenceCause::Admin, author.map(Client::from)),
+            None => (FenceCause::Admin, author.map(HistoryClient::from)),
         };
         if !self.records_all_kinds() {
             return;
         }
         let pair = |producer: &Producer| (producer.id, producer.epoch);
-        let record = Fenced {
+        let record = FencingRecord {
             fenced,
             id: id.to_string(),
             at_unix_ms: now.wall_ms,
             producer: pair(old),
             new_producer: pair(new),
-            old: old_client.map(Client::from),
+            old: old_client.map(HistoryClient::from),
             by,
             connected: previous == Some(PreviousClient::Connected),
             aborted: *aborts,

@@ -42,22 +42,22 @@ use oncelog_engine::coordinator::OffsetKey;
 use smallvec::SmallVec;
 
 use oncelog_config::Config;
-use oncelog_engine::catalog::Defaults;
+use oncelog_engine::catalog::TopicDefaults;
 use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
-use oncelog_engine::coordinator::{CoordinatorState, ReachedLimit, Timer};
+use oncelog_engine::coordinator::{CoordinatorState, CoordinatorTimer, ReachedLimit};
 use oncelog_engine::group::AnyGroup;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::MarkerRequest;
-use oncelog_engine::pauses::{ServingClock, Stall};
+use oncelog_engine::pauses::{BrokerStall, ServingClock};
 use oncelog_engine::{
     GroupId, Now, Offset, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TransactionalId, group,
 };
 use oncelog_store::StoreError;
 use oncelog_store::meta::CoordinatorStore;
 
-use crate::events::{Event, Events};
+use crate::events::{Event, EventReaders};
 use crate::messages::{Command, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply, SealReport};
-use crate::owners::faults::Faults;
+use crate::owners::faults::InjectedFaults;
 use early_end::EarlierSteps;
 use effects::{AfterCommit, CatalogChange, Effects};
 use end_txn::Ending;
@@ -79,16 +79,16 @@ pub struct CoordinatorSettings {
     pub incarnation: i32,
     pub config: Config,
     pub groups: group::GroupConfig,
-    pub topics: Defaults,
+    pub topics: TopicDefaults,
 }
 
 impl CoordinatorSettings {
-    pub fn new(config: &Config, incarnation: i32, topics: Defaults) -> Self {
+    pub fn new(config: &Config, incarnation: i32, topics: TopicDefaults) -> Self {
         Self { incarnation, config: config.clone(), groups: config.groups.config(), topics }
     }
 }
 
-/// The owner of the coordinator's state. It has no thread of its own: the scheduler's `Inbox` or a test calls
+/// The owner of the coordinator's state. It has no thread of its own: the scheduler's `CoordinatorInbox` or a test calls
 /// [`turn`](Self::turn).
 ///
 /// This file has the turn, and `dispatch.rs` passes each command on. The other methods are grouped by job:
@@ -109,7 +109,7 @@ pub struct Coordinator {
     pub state: CoordinatorState,
     store: Box<dyn CoordinatorStore>,
     settings: CoordinatorSettings,
-    events: Events,
+    events: EventReaders,
     clock: ServingClock,
     endings: SortedMap<TransactionalId, Ending>,
     /// The numbers of the transactions that a step of this turn has requested to end.
@@ -142,7 +142,7 @@ pub struct Coordinator {
     history: HistoryProgress,
     disk_full: Option<String>,
     phase: Phase,
-    faults: Option<Arc<Faults>>,
+    faults: Option<Arc<InjectedFaults>>,
 }
 
 /// How far shutdown has come.
@@ -167,7 +167,7 @@ pub enum FlushLevel {
 }
 
 /// Given a partition, a producer id and a transaction's number, seals that grant at once if it can. See
-/// [`Lifecycle::try_seal`](crate::owners::partition::lifecycle::Lifecycle::try_seal).
+/// [`PartitionLifecycle::try_seal`](crate::owners::partition::lifecycle::PartitionLifecycle::try_seal).
 pub type TrySeal<'a> = dyn FnMut(PartitionId, i64, u64) -> Option<SealReport> + 'a;
 
 /// The output of one turn.
@@ -222,7 +222,7 @@ impl Coordinator {
         state: CoordinatorState,
         store: Box<dyn CoordinatorStore>,
         settings: CoordinatorSettings,
-        events: Events,
+        events: EventReaders,
     ) -> Self {
         for (id, txn, ongoing) in state.open_transactions() {
             events.emit(&Event::FoundOpen { id, producer: txn.producer, ongoing });
@@ -327,7 +327,7 @@ impl Coordinator {
     }
 
     /// Takes what the broker has been waiting for until `now`. Call it before the turn.
-    pub fn note_stalls(&mut self, now: Now, stalls: impl IntoIterator<Item = Stall>) {
+    pub fn note_stalls(&mut self, now: Now, stalls: impl IntoIterator<Item = BrokerStall>) {
         if let Some(pause) = self.clock.observe(now.mono_ms, stalls) {
             self.events.paused(pause);
         }
@@ -433,11 +433,11 @@ impl Coordinator {
     fn add_due_steps(&mut self, now: Now, turn: &mut CoordinatorTurn, steps: &mut Vec<Step>) {
         for timer in self.state.due(now.mono_ms) {
             match timer {
-                Timer::Txn(id) if self.is_being_fenced(&id) => self.state.pause_timeout(&id),
-                Timer::Txn(id) => steps.push(Step::TimeOut(id)),
-                Timer::Markers(_) => {}
-                Timer::Group(id) => steps.push(Step::GroupTimer(id)),
-                Timer::Locks(key) => steps.push(Step::LockTimer(key)),
+                CoordinatorTimer::Txn(id) if self.is_being_fenced(&id) => self.state.pause_timeout(&id),
+                CoordinatorTimer::Txn(id) => steps.push(Step::TimeOut(id)),
+                CoordinatorTimer::Markers(_) => {}
+                CoordinatorTimer::Group(id) => steps.push(Step::GroupTimer(id)),
+                CoordinatorTimer::Locks(key) => steps.push(Step::LockTimer(key)),
             }
         }
         for (id, ending) in &mut self.endings {
@@ -608,10 +608,10 @@ impl Coordinator {
                 self.completed.push(*decision_id);
             }
             Step::GroupTimer(id) => {
-                self.state.postpone(Timer::Group(id.clone()), now.mono_ms.saturating_add(GROUP_RETRY_MS));
+                self.state.postpone(CoordinatorTimer::Group(id.clone()), now.mono_ms.saturating_add(GROUP_RETRY_MS));
             }
             Step::LockTimer(key) => {
-                self.state.postpone(Timer::Locks(key.clone()), now.mono_ms.saturating_add(GROUP_RETRY_MS));
+                self.state.postpone(CoordinatorTimer::Locks(key.clone()), now.mono_ms.saturating_add(GROUP_RETRY_MS));
             }
             Step::MoveLogStart(MoveLogStart { part, to, .. }) => {
                 effects.held.push(Outgoing::Partition(*part, PartitionMessage::LogStartRefused { to: *to }));

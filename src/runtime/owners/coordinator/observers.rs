@@ -2,11 +2,11 @@
 //! Nothing here changes an outcome. The plain commits that share it are settled here, between its entry and what is kept of it.
 
 use oncelog_engine::coordinator::clients::LastAbort;
-use oncelog_engine::history::{Entry, MoveCause};
+use oncelog_engine::history::{HistoryEntry, MoveCause};
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::txn::end::{EndCause, Resolution};
-use oncelog_engine::txn::lost::{AbortedBy, Stage};
-use oncelog_engine::txn::{Ongoing, Txn};
+use oncelog_engine::txn::end::{EndCause, TxnResolution};
+use oncelog_engine::txn::lost::{AbortedBy, LostStage};
+use oncelog_engine::txn::{OngoingTxn, TxnMetadata};
 use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, TransactionalId};
 use oncelog_metrics::{FencingReason, PreviousClient};
 use oncelog_store::meta::RowFormat;
@@ -14,21 +14,21 @@ use oncelog_store::meta::RowFormat;
 use super::end_txn::Ending;
 use super::history::EntrySpace;
 use super::{AfterCommit, Coordinator, Effects};
-use crate::events::fencing::Fencing;
-use crate::events::{Decision, Event, MAX_NAMED_PARTITIONS, NamedPartition};
-use crate::owners::faults::mishaps::Timeout;
+use crate::events::fencing::FencingEvent;
+use crate::events::{Event, MAX_NAMED_PARTITIONS, NamedPartition, TxnDecision};
+use crate::owners::faults::mishaps::TimedOutTxn;
 
 /// What the observers need of a transaction, copied before its decision replaces it.
 pub(super) struct BeforeDecision {
     /// It has no `decision_id` yet.
-    decision: Decision,
+    decision: TxnDecision,
     producer: Option<Producer>,
-    entry: Option<Entry>,
-    aborted: Option<Box<Ongoing>>,
+    entry: Option<HistoryEntry>,
+    aborted: Option<Box<OngoingTxn>>,
     /// Set if plain commits have overtaken it.
-    overtaken: Option<Box<Ongoing>>,
+    overtaken: Option<Box<OngoingTxn>>,
     /// Set if its producer may still try to commit it.
-    unfinished: Option<(Txn, AbortedBy)>,
+    unfinished: Option<(TxnMetadata, AbortedBy)>,
     pub(super) group: Option<GroupId>,
 }
 
@@ -38,12 +38,12 @@ impl Coordinator {
         &self,
         id: &TransactionalId,
         ending: &Ending,
-        Resolution { outcome, cause, .. }: Resolution,
+        TxnResolution { outcome, cause, .. }: TxnResolution,
         now: Now,
         effects: &mut Effects,
     ) -> BeforeDecision {
         let txn = self.state.txns.get(id);
-        let open = txn.and_then(Txn::ongoing);
+        let open = txn.and_then(TxnMetadata::ongoing);
         let records = |part| ending.records(part);
         if let Some(open) = open.filter(|_| outcome == Outcome::Commit) {
             self.observe_commit(open, &records, effects);
@@ -53,7 +53,7 @@ impl Coordinator {
         let open_ms = open.map_or(0, |open| open.age_ms(now));
         let sealing_ms = now.mono_ms.saturating_sub(ending.requested_mono_ms);
         BeforeDecision {
-            decision: Decision { number, decision_id: None, outcome, cause, partitions, open_ms, sealing_ms, now },
+            decision: TxnDecision { number, decision_id: None, outcome, cause, partitions, open_ms, sealing_ms, now },
             producer: txn.map(|txn| txn.producer),
             entry: self.state.entry_of(id, outcome, cause.into(), &records, now),
             aborted: open.filter(|_| outcome == Outcome::Abort).cloned().map(Box::new),
@@ -72,8 +72,8 @@ impl Coordinator {
         decision_id: Option<u64>,
         space: EntrySpace,
         effects: &mut Effects,
-    ) -> Decision {
-        let Decision { outcome, cause, now, .. } = before.decision;
+    ) -> TxnDecision {
+        let TxnDecision { outcome, cause, now, .. } = before.decision;
         effects.after_commit.extend(before.aborted.map(|open| AfterCommit::Aborted(id.clone(), open)));
         if let Some(entry) = before.entry {
             self.record(entry, space, now);
@@ -89,12 +89,12 @@ impl Coordinator {
         {
             // The rows of earlier formats know only timeouts, and a commit is lost after either.
             let by = if self.store.can_store(RowFormat::Release080) { by } else { AbortedBy::Timeout };
-            self.state.keep_unfinished(id, &txn, Stage::Aborted(by), &|part| ending.records(part), now);
+            self.state.keep_unfinished(id, &txn, LostStage::Aborted(by), &|part| ending.records(part), now);
         }
-        Decision { decision_id, ..before.decision }
+        TxnDecision { decision_id, ..before.decision }
     }
 
-    fn settle_overtaken(&mut self, ended: &Ongoing, outcome: Outcome, space: EntrySpace, now: Now) {
+    fn settle_overtaken(&mut self, ended: &OngoingTxn, outcome: Outcome, space: EntrySpace, now: Now) {
         let cause = match outcome {
             Outcome::Commit => MoveCause::Commit,
             Outcome::Abort if self.store.can_store(RowFormat::Release080) => MoveCause::Abort,
@@ -132,7 +132,7 @@ impl Coordinator {
             None => self.state.record_fenced(id),
         }
         let new = self.state.txns.get(id).map_or(old, |txn| txn.producer);
-        let fencing = Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: true, now };
+        let fencing = FencingEvent { id: id.clone(), old, new, reason, old_client, new_client, aborts: true, now };
         if space == EntrySpace::Assumed && !goes_on {
             self.record_fencing(&fencing, author.as_deref());
         }
@@ -141,7 +141,7 @@ impl Coordinator {
 
     /// Tells the observers that cannot be rolled back. Call it after the commit, while the `Ending` is still there.
     #[inline(always)]
-    pub(super) fn observe_stored_decision(&mut self, id: &TransactionalId, decision: Decision) {
+    pub(super) fn observe_stored_decision(&mut self, id: &TransactionalId, decision: TxnDecision) {
         match decision.outcome {
             Outcome::Abort => self.on_aborted(id, decision),
             Outcome::Commit => self.state.end_abort_run(id),
@@ -161,7 +161,7 @@ impl Coordinator {
         ending.seals.keys().take(MAX_NAMED_PARTITIONS).filter_map(named).collect()
     }
 
-    fn on_aborted(&mut self, id: &TransactionalId, Decision { cause, open_ms, now, .. }: Decision) {
+    fn on_aborted(&mut self, id: &TransactionalId, TxnDecision { cause, open_ms, now, .. }: TxnDecision) {
         self.state.note_abort(id, LastAbort { cause, open_ms, at_wall_ms: now.wall_ms });
         // A timeout that a test has injected comes early, and is no mishap.
         if let Some(faults) = &self.faults
@@ -170,15 +170,15 @@ impl Coordinator {
             && open_ms >= i64::from(txn.timeout_ms)
         {
             let is_connected = self.state.client_of(id).is_some_and(|last| self.events.connected().has(&last.client));
-            faults.mishaps().add_timeout(id, Timeout { timeout_ms: txn.timeout_ms, is_connected });
+            faults.mishaps().add_timeout(id, TimedOutTxn { timeout_ms: txn.timeout_ms, is_connected });
         }
     }
 
-    pub(super) fn on_fenced(&self, fencing: &Fencing) {
+    pub(super) fn on_fenced(&self, fencing: &FencingEvent) {
         let previous = self.events.previous_client(fencing);
         self.events.emit(&Event::Fenced { fencing, previous });
         let Some(faults) = &self.faults else { return };
-        let Fencing { id, old_client: Some(old), new_client: Some(new), .. } = fencing else { return };
+        let FencingEvent { id, old_client: Some(old), new_client: Some(new), .. } = fencing else { return };
         // A correct program may start its new producer before it closes the old one. So only a busy old producer is a mishap.
         let was_at_work = if fencing.reason == FencingReason::StaleEpoch {
             old.client != *new && self.state.client_of(id).is_some_and(|last| last.takeover.is_some())

@@ -8,18 +8,18 @@ use std::sync::Arc;
 use oncelog_engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
 use oncelog_engine::coordinator::transactions::{AddedPartitions, InitOutcome};
 use oncelog_engine::known_bugs::{Bug, is_in};
-use oncelog_engine::partition::{Grant, TxnProtocol};
+use oncelog_engine::partition::{TxnProtocol, WriteGrant};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::txn::init::{InitRequest, check_timeout};
 use oncelog_engine::txn::lost::replayed_by;
-use oncelog_engine::txn::{Addition, Txn, TxnClaim};
+use oncelog_engine::txn::{TxnAddition, TxnClaim, TxnMetadata};
 use oncelog_engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
 use oncelog_metrics::FencingReason;
 
 use super::end_txn::EndRequest;
 use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, FlushLevel};
 use crate::events::Event;
-use crate::events::fencing::Fencing;
+use crate::events::fencing::FencingEvent;
 use crate::messages::{Command, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets, TxnSender};
 
 impl Coordinator {
@@ -83,7 +83,7 @@ impl Coordinator {
         to: ReplyTo,
         command: &Arc<Command>,
         claimed: TxnClaim<'_>,
-        addition: &Addition,
+        addition: &TxnAddition,
         now: Now,
         effects: &mut Effects,
     ) {
@@ -126,7 +126,7 @@ impl Coordinator {
         &mut self,
         command: &Command,
         claimed: TxnClaim<'_>,
-        addition: &Addition,
+        addition: &TxnAddition,
         now: Now,
         effects: &mut Effects,
     ) -> Result<AddedPartitions, Refusal> {
@@ -162,7 +162,7 @@ impl Coordinator {
             Ok(number) => {
                 let waits = self.first_unflushed.contains(&part);
                 let outbox = if waits { &mut effects.held } else { &mut effects.at_once };
-                let open = self.state.txns.get(claimed.id).and_then(Txn::ongoing);
+                let open = self.state.txns.get(claimed.id).and_then(TxnMetadata::ongoing);
                 outbox.push(self.grant(claimed, number, open.map_or(now.wall_ms, |open| open.started_wall_ms), part));
                 outbox.push(Outgoing::Reply(to, Reply::Done));
             }
@@ -208,7 +208,7 @@ impl Coordinator {
         let added = owned.and_then(|()| match stage.protocol {
             TxnProtocol::Classic => Ok(()),
             TxnProtocol::EpochPerTransaction => {
-                self.add(command, claimed, &Addition::Group(group.clone()), now, effects).map(drop)
+                self.add(command, claimed, &TxnAddition::Group(group.clone()), now, effects).map(drop)
             }
         });
         let staged = added.and_then(|()| self.stage_unless_probed(stage, now, effects));
@@ -225,7 +225,7 @@ impl Coordinator {
             effects.after_commit.push(AfterCommit::Overtaken(Box::new(overtaking)));
         }
         if staged.is_ok() && self.events.has_timelines() {
-            let addition = Addition::Group(group.clone());
+            let addition = TxnAddition::Group(group.clone());
             let offsets = offsets.iter().map(|(part, position)| (*part, position.offset)).collect();
             effects.emit(Event::Added { producer: *producer, addition, offsets });
         }
@@ -250,7 +250,7 @@ impl Coordinator {
                 let old_client = self.state.client_of(id).cloned();
                 let reason = FencingReason::Admin;
                 let fencing =
-                    Fencing { id: id.clone(), old, new, reason, old_client, new_client: None, aborts: false, now };
+                    FencingEvent { id: id.clone(), old, new, reason, old_client, new_client: None, aborts: false, now };
                 self.record_fencing(&fencing, Some(author));
             }
             return self.state.record_fenced(id);
@@ -268,7 +268,7 @@ impl Coordinator {
             let reason = FencingReason::InitProducerId;
             let old_client = Some(before);
             let new_client = Some(Arc::clone(client));
-            let fencing = Fencing { id, old, new, reason, old_client, new_client, aborts: false, now };
+            let fencing = FencingEvent { id, old, new, reason, old_client, new_client, aborts: false, now };
             self.record_fencing(&fencing, None);
             effects.fenced(fencing);
         }
@@ -325,7 +325,7 @@ impl Coordinator {
         };
         let old_client = client_of(command).map(stale_client);
         let new_client = holder.map(|holder| Arc::clone(&holder.client));
-        effects.fenced(Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: false, now });
+        effects.fenced(FencingEvent { id: id.clone(), old, new, reason, old_client, new_client, aborts: false, now });
     }
 
     fn grant(
@@ -336,7 +336,7 @@ impl Coordinator {
         part: PartitionId,
     ) -> Outgoing {
         let carrier = self.state.carrier_of_batches(id);
-        let grant = Grant { txn: id.clone(), producer, txn_no, started_wall_ms, carrier };
+        let grant = WriteGrant { txn: id.clone(), producer, txn_no, started_wall_ms, carrier };
         Outgoing::Partition(part, PartitionMessage::Grant(grant))
     }
 }

@@ -17,7 +17,7 @@ use crate::audit::requested_markers;
 use crate::events::Event;
 use crate::messages::CoordinatorFault;
 use crate::messages::{Command, Outgoing, PartitionMessage, Reply};
-use crate::owners::faults::Faults;
+use crate::owners::faults::InjectedFaults;
 
 impl Coordinator {
     /// Aborts the id's open transaction and fences its producer. If an abort is already in progress, waits for that.
@@ -108,7 +108,7 @@ impl Coordinator {
     }
 
     #[must_use]
-    pub fn with_faults(self, faults: Option<Arc<Faults>>) -> Self {
+    pub fn with_faults(self, faults: Option<Arc<InjectedFaults>>) -> Self {
         Self { faults, ..self }
     }
 

@@ -9,9 +9,9 @@ use parking_lot::MutexGuard;
 use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::group::share::letters::REDRIVE_SUFFIX;
-use oncelog_engine::probe::{Observation, Probe, Results, SentOffset};
+use oncelog_engine::probe::{AbortProbe, ProbeObservation, SentOffset, TxnResults};
 use oncelog_engine::txn::lost::TxnRecords;
-use oncelog_engine::txn::{ConsumerOffset, Ongoing, Txn, TxnClaim};
+use oncelog_engine::txn::{ConsumerOffset, OngoingTxn, TxnClaim, TxnMetadata};
 use oncelog_engine::{GroupId, Now, PartitionId, Refusal};
 use oncelog_metrics::FaultKind;
 
@@ -19,7 +19,7 @@ use super::{AfterCommit, Coordinator, Effects};
 use crate::messages::StageOffsets;
 
 impl Coordinator {
-    pub(super) fn probe(&self) -> Option<MutexGuard<'_, Probe>> {
+    pub(super) fn probe(&self) -> Option<MutexGuard<'_, AbortProbe>> {
         self.faults.as_ref()?.probe()
     }
 
@@ -55,13 +55,14 @@ impl Coordinator {
         if let Some(sent) = probed.take_if(|sent| self.probe().is_some_and(|probe| probe.refuses(group, sent))) {
             // A request that fails anyway keeps its own error, and tests nothing.
             self.state.check_staging(claimed, group, claim, offsets, now)?;
-            let has_results = self.state.txns.get(id).and_then(Txn::ongoing).is_some_and(|open| !open.parts.is_empty());
-            effects.observe(group, client(), Observation::Refused { id: id.clone(), offsets: sent, has_results });
+            let has_results =
+                self.state.txns.get(id).and_then(TxnMetadata::ongoing).is_some_and(|open| !open.parts.is_empty());
+            effects.observe(group, client(), ProbeObservation::Refused { id: id.clone(), offsets: sent, has_results });
             return Err(Refusal::IllegalGeneration);
         }
         self.state.stage_for_group(claimed, group, claim, offsets.clone(), now)?;
         if let Some(sent) = probed {
-            effects.observe(group, client(), Observation::Staged(id.clone(), sent));
+            effects.observe(group, client(), ProbeObservation::Staged(id.clone(), sent));
         }
         Ok(())
     }
@@ -69,7 +70,7 @@ impl Coordinator {
     /// Call it with a transaction that is about to commit.
     pub(super) fn observe_commit(
         &self,
-        open: &Ongoing,
+        open: &OngoingTxn,
         records: &dyn Fn(PartitionId) -> TxnRecords,
         effects: &mut Effects,
     ) {
@@ -83,23 +84,23 @@ impl Coordinator {
         };
         let written = open.parts.iter().filter(|part| at_most(part) > 0);
         let topic = written.filter_map(|part| Some(self.state.catalog().part(*part)?.0.id)).min();
-        let results = Results { records: open.parts.iter().map(at_most).fold(0, i64::saturating_add), topic };
+        let results = TxnResults { records: open.parts.iter().map(at_most).fold(0, i64::saturating_add), topic };
         for group in open.groups.iter() {
             let staged = open.staged.iter().filter(|(key, _)| key.group == *group);
             let staged: Vec<_> = staged.map(|(key, staged)| (key.part, staged.position.clone())).collect();
             if let Some(offsets) = self.probed_offsets(group, &staged).filter(|offsets| !offsets.is_empty()) {
-                effects.observe(group, None, Observation::TxnCommitted { offsets, results });
+                effects.observe(group, None, ProbeObservation::TxnCommitted { offsets, results });
             }
         }
     }
 
     pub(super) fn observe_join(&self, group: &GroupId, is_new: bool, effects: &mut Effects) {
         if is_new && self.probe().is_some() {
-            effects.observe(group, None, Observation::Joined);
+            effects.observe(group, None, ProbeObservation::Joined);
         }
     }
 
-    pub(super) fn on_observed(&self, group: &GroupId, client: Option<Arc<TxnClient>>, observation: Observation) {
+    pub(super) fn on_observed(&self, group: &GroupId, client: Option<Arc<TxnClient>>, observation: ProbeObservation) {
         if self.probe().is_some_and(|mut probe| probe.record(group, client, observation)) {
             self.events.metrics().fault(FaultKind::Probe);
             tracing::warn!(
@@ -112,7 +113,7 @@ impl Coordinator {
 }
 
 impl Effects {
-    pub(super) fn observe(&mut self, group: &GroupId, client: Option<Arc<TxnClient>>, observation: Observation) {
+    pub(super) fn observe(&mut self, group: &GroupId, client: Option<Arc<TxnClient>>, observation: ProbeObservation) {
         self.after_commit.push(AfterCommit::Observed { group: group.clone(), client, observation });
     }
 }

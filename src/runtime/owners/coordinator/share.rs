@@ -2,8 +2,8 @@
 
 use oncelog_engine::coordinator::offsets::OffsetKey;
 use oncelog_engine::coordinator::share_fetches::{ShareEffects, ShareTurn};
-use oncelog_engine::group::share::Tally;
-use oncelog_engine::group::share::letters::Origin;
+use oncelog_engine::group::share::DeliveryTally;
+use oncelog_engine::group::share::letters::LetterOrigin;
 use oncelog_engine::{Now, ReplyTo};
 
 use super::{Coordinator, Effects};
@@ -71,12 +71,12 @@ impl Coordinator {
         for to in woken {
             effects.reply(to, Reply::Done);
         }
-        for tally in tallies.into_iter().filter(|tally| *tally != Tally::default()) {
+        for tally in tallies.into_iter().filter(|tally| *tally != DeliveryTally::default()) {
             effects.emit(Event::DeliveriesEnded { tally });
         }
         for (OffsetKey { group, part }, buried) in buried {
             if let Some((topic, partition)) = self.state.catalog().part(part) {
-                let origin = Origin { group, topic: topic.name.clone(), topic_id: topic.id, partition };
+                let origin = LetterOrigin { group, topic: topic.name.clone(), topic_id: topic.id, partition };
                 effects.emit(Event::GivenUp(Box::new((origin, buried))));
             }
         }

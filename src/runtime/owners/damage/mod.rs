@@ -11,7 +11,7 @@ mod repeat;
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, OnceLock};
 
-use oncelog_store::error::Damage;
+use oncelog_store::error::DataDamage;
 use parking_lot::Mutex;
 
 use oncelog_engine::{PartitionId, SortedMap};
@@ -20,8 +20,8 @@ use oncelog_store::damage_notes::{self, DamageNote, DamageNotes, ReadAt, ReadKin
 use oncelog_store::disk::{Disk, ReplaceError};
 use oncelog_store::names::{DAMAGE_DIR, DAMAGE_FILE};
 
-use crate::owners::partition::published::{Availability, Published, SharedPartition};
-use crate::waiting::sleeper::Stopped;
+use crate::owners::partition::published::{Availability, PartitionView, SharedPartition};
+use crate::waiting::sleeper::ShuttingDown;
 use crate::waiting::sleeper::SweepMessage;
 use repeat::{Outcome, repeat};
 
@@ -36,10 +36,10 @@ const SCRUB_PAUSE_MS: i64 = 600_000;
 const RECALL_ATTEMPTS: u32 = 60;
 
 /// Called between the steps of a long read.
-pub type Pause<'a> = &'a mut dyn FnMut() -> Result<(), Stopped>;
+pub type ReadPause<'a> = &'a mut dyn FnMut() -> Result<(), ShuttingDown>;
 
 #[derive(Default)]
-pub struct Damages {
+pub struct DamageRegistry {
     state: Mutex<State>,
     /// Held while the file is read or written.
     file: Mutex<()>,
@@ -102,7 +102,7 @@ impl Finding {
     }
 
     /// Wrong bytes stay wrong while the broker runs, unless their offsets are deleted.
-    fn is_due(&self, view: &Published, mono_ms: i64) -> bool {
+    fn is_due(&self, view: &PartitionView, mono_ms: i64) -> bool {
         match self.standing {
             Standing::Recalled => true,
             Standing::Confirmed { .. } if view.log_start > self.note.read.from => true,
@@ -175,9 +175,9 @@ impl State {
 }
 
 /// Recording and reporting.
-impl Damages {
+impl DamageRegistry {
     /// Returns whether the damage was not known yet. It is durable after the next [`store`](Self::store).
-    pub fn record(&self, part: PartitionId, read: ReadAt, damage: &Damage) -> bool {
+    pub fn record(&self, part: PartitionId, read: ReadAt, damage: &DataDamage) -> bool {
         let mut state = self.state.lock();
         if !state.add(part, Finding::confirmed(DamageNote { read, damage: damage.clone() })) {
             return false;
@@ -248,7 +248,7 @@ impl Damages {
 }
 
 /// The file.
-impl Damages {
+impl DamageRegistry {
     /// Reports again what earlier runs have stored on `disk` for the partitions that still exist, and stores there from now on.
     pub fn recall(&self, disk: &Arc<dyn Disk>, exists: &dyn Fn(PartitionId) -> bool) {
         self.disk.get_or_init(|| Arc::clone(disk));
@@ -273,7 +273,7 @@ impl Damages {
                 Earlier::Unread { why: damage.why, attempts: attempts + 1 }
             }
             Err(
-                StoreError::Damaged(Damage { why, .. })
+                StoreError::Damaged(DataDamage { why, .. })
                 | StoreError::Broken(why)
                 | StoreError::Deposed(why)
                 | StoreError::NewerFormat(why),
@@ -293,7 +293,7 @@ impl Damages {
         if !exists {
             return;
         }
-        if let Some(DamageNote { damage: Damage { why, .. }, .. }) = notes.first() {
+        if let Some(DamageNote { damage: DataDamage { why, .. }, .. }) = notes.first() {
             tracing::warn!(part = part.0, why, "a partition counts as damaged until a read that has failed succeeds");
         }
         for note in notes {
@@ -351,15 +351,15 @@ impl Damages {
 }
 
 /// Reading logs again.
-impl Damages {
+impl DamageRegistry {
     /// Repeats the partition's reads that may succeed by now. It must have been opened.
     pub fn recheck(
         &self,
         part: PartitionId,
         shared: &Arc<SharedPartition>,
         mono_ms: i64,
-        pause: Pause<'_>,
-    ) -> Result<(), Stopped> {
+        pause: ReadPause<'_>,
+    ) -> Result<(), ShuttingDown> {
         let view = shared.published();
         if view.availability != Availability::Open {
             return Ok(());
@@ -395,8 +395,8 @@ impl Damages {
         &self,
         part: PartitionId,
         shared: &Arc<SharedPartition>,
-        pause: Pause<'_>,
-    ) -> Result<Option<String>, Stopped> {
+        pause: ReadPause<'_>,
+    ) -> Result<Option<String>, ShuttingDown> {
         if self.has(part) {
             return Ok(None);
         }

@@ -6,12 +6,12 @@ use oncelog_engine::batch::CodecBudget;
 use oncelog_engine::{Offset, PartitionId};
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{DamageNote, ReadAt, ReadKind};
-use oncelog_store::log::{LogRead, LogReader, ReadMode, ReadOutcome, Scrub};
+use oncelog_store::log::{LogRead, LogReader, ReadMode, ReadOutcome, SegmentScrub};
 
-use super::Pause;
+use super::ReadPause;
 use crate::owners::partition::published::{Availability, SharedPartition};
-use crate::owners::partition::readable::{ReadFailure, Readable};
-use crate::waiting::sleeper::Stopped;
+use crate::owners::partition::readable::{ReadFailure, ReadableLog};
+use crate::waiting::sleeper::ShuttingDown;
 
 const STEP_BYTES: usize = 1 << 20;
 
@@ -29,9 +29,9 @@ pub(super) fn repeat(
     part: PartitionId,
     shared: &Arc<SharedPartition>,
     read: ReadAt,
-    pause: Pause<'_>,
-) -> Result<Outcome, Stopped> {
-    let readable = Readable::of(part, Arc::clone(shared));
+    pause: ReadPause<'_>,
+) -> Result<Outcome, ShuttingDown> {
+    let readable = ReadableLog::of(part, Arc::clone(shared));
     let view = readable.published;
     let (Ok(reader), Availability::Open) = (readable.reader(), view.availability) else {
         return Ok(Outcome::Undecided);
@@ -56,14 +56,14 @@ pub(super) fn repeat(
 }
 
 struct OpenLog {
-    readable: Readable,
+    readable: ReadableLog,
     reader: LogReader,
 }
 
 impl OpenLog {
     /// Reads as a consumer does, at least once and then up to `until`. A failure keeps the rest of the read, because it
     /// may be another one than was found before.
-    fn records(&self, mut read: ReadAt, until: Offset, pause: Pause<'_>) -> Result<Outcome, Stopped> {
+    fn records(&self, mut read: ReadAt, until: Offset, pause: ReadPause<'_>) -> Result<Outcome, ShuttingDown> {
         loop {
             let next = match self.step(read.from) {
                 Ok(Some(next)) => next,
@@ -95,8 +95,8 @@ impl OpenLog {
         }
     }
 
-    fn scrub_segment(&self, from: Offset, pause: Pause<'_>) -> Result<Outcome, Stopped> {
-        let mut scrub = Scrub::new(self.reader.clone(), from, self.readable.published.high_watermark);
+    fn scrub_segment(&self, from: Offset, pause: ReadPause<'_>) -> Result<Outcome, ShuttingDown> {
+        let mut scrub = SegmentScrub::new(self.reader.clone(), from, self.readable.published.high_watermark);
         let scrubbed = loop {
             match scrub.step(STEP_BYTES as u64) {
                 Ok(Some(_)) if scrub.resumes_at() == from => pause()?,

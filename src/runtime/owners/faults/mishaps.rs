@@ -11,24 +11,24 @@ use super::ActiveFault;
 const MAX_IDS: usize = 20;
 
 #[derive(Debug, Clone, Copy)]
-pub struct Timeout {
+pub struct TimedOutTxn {
     pub timeout_ms: i32,
     /// Whether the producer was still connected.
     pub is_connected: bool,
 }
 
 #[derive(Debug, Clone, Default)]
-pub struct Mishaps {
+pub struct TestRunMishaps {
     /// The ids whose transaction has timed out.
-    pub timeouts: SortedMap<TransactionalId, Timeout>,
+    pub timeouts: SortedMap<TransactionalId, TimedOutTxn>,
     /// The ids that were taken from a working producer, each with the old and the new client.
     pub takeovers: SortedMap<TransactionalId, [Arc<TxnClient>; 2]>,
     /// The faults that have not been triggered, including those that have ended. They have the limit of active faults.
     pub unfired: Vec<ActiveFault>,
 }
 
-impl Mishaps {
-    pub(crate) fn add_timeout(&mut self, id: &TransactionalId, timeout: Timeout) {
+impl TestRunMishaps {
+    pub(crate) fn add_timeout(&mut self, id: &TransactionalId, timeout: TimedOutTxn) {
         if self.timeouts.len() < MAX_IDS {
             self.timeouts.insert(id.clone(), timeout);
         }

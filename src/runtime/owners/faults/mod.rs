@@ -2,7 +2,7 @@
 //!
 //! A fault changes what clients see and when, but breaks no guarantee. A lost response was true, delayed markers are
 //! written eventually, and a request that gets an injected error is not executed. Every fault but the probe
-//! expires. Unless fault injection is enabled, the broker has no [`Faults`] and checks for none.
+//! expires. Unless fault injection is enabled, the broker has no [`InjectedFaults`] and checks for none.
 
 pub mod mishaps;
 #[cfg(test)]
@@ -13,11 +13,11 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, MutexGuard};
 
-use oncelog_engine::probe::Probe;
+use oncelog_engine::probe::AbortProbe;
 use oncelog_engine::{GroupId, Now, TransactionalId};
 use oncelog_metrics::{FaultKind, Metrics};
 
-use mishaps::Mishaps;
+use mishaps::TestRunMishaps;
 
 /// The limit on active faults.
 pub const MAX_FAULTS: usize = 100;
@@ -28,7 +28,7 @@ pub const MAX_FAULT_MS: i64 = 600_000;
 
 /// A fault that waits for a matching request or lasts for some time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Fault {
+pub enum InjectedFault {
     /// The markers of the next commit are held back.
     HoldMarkers {
         /// `None` matches any transactional id.
@@ -46,7 +46,7 @@ pub enum Fault {
     FailMarkers,
 }
 
-impl Fault {
+impl InjectedFault {
     /// Returns the name that operators use for the fault.
     pub fn name(&self) -> &'static str {
         match self {
@@ -92,7 +92,7 @@ impl RequestPattern {
 pub struct ActiveFault {
     /// Identifies the fault for removal.
     pub number: u64,
-    pub fault: Fault,
+    pub fault: InjectedFault,
     /// How many more times the fault can trigger.
     pub left: u32,
     /// When the fault expires, even if it never triggered.
@@ -111,7 +111,7 @@ impl ActiveFault {
 /// An operator's request for a fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FaultSpec {
-    pub fault: Fault,
+    pub fault: InjectedFault,
     /// How many times the fault triggers, up to [`MAX_FAULT_COUNT`].
     pub count: u32,
     /// How long the fault lasts or waits, up to [`MAX_FAULT_MS`].
@@ -120,13 +120,13 @@ pub struct FaultSpec {
 }
 
 /// The active faults, shared by the request handlers and the coordinator.
-pub struct Faults {
+pub struct InjectedFaults {
     metrics: Arc<Metrics>,
     /// The length of the list, so that callers can skip the lock while it is empty.
     count: AtomicUsize,
     state: Mutex<FaultList>,
-    probe: OnceLock<Mutex<Probe>>,
-    mishaps: Mutex<Mishaps>,
+    probe: OnceLock<Mutex<AbortProbe>>,
+    mishaps: Mutex<TestRunMishaps>,
 }
 
 #[derive(Default)]
@@ -135,7 +135,7 @@ struct FaultList {
     active: Vec<ActiveFault>,
 }
 
-impl Faults {
+impl InjectedFaults {
     pub fn new(metrics: Arc<Metrics>) -> Self {
         Self {
             metrics,
@@ -146,17 +146,17 @@ impl Faults {
         }
     }
 
-    pub fn mishaps(&self) -> MutexGuard<'_, Mishaps> {
+    pub fn mishaps(&self) -> MutexGuard<'_, TestRunMishaps> {
         self.mishaps.lock()
     }
 
     /// Arms the probe for all groups but the `exempt` ones, and forgets its earlier verdicts.
     pub fn arm_probe(&self, exempt: Vec<GroupId>) {
-        *self.probe.get_or_init(Mutex::default).lock() = Probe::without(exempt);
+        *self.probe.get_or_init(Mutex::default).lock() = AbortProbe::without(exempt);
     }
 
     /// Locks the probe, if it is armed.
-    pub fn probe(&self) -> Option<MutexGuard<'_, Probe>> {
+    pub fn probe(&self) -> Option<MutexGuard<'_, AbortProbe>> {
         self.probe.get().map(Mutex::lock)
     }
 
@@ -171,7 +171,7 @@ impl Faults {
             let until_mono_ms = now.mono_ms.saturating_add(duration_ms.min(MAX_FAULT_MS));
             let left = count.min(MAX_FAULT_COUNT);
             let added = ActiveFault { number: state.last, fault, left, until_mono_ms, operator, held: None };
-            if matches!(added.fault, Fault::DiskFull | Fault::FailMarkers) {
+            if matches!(added.fault, InjectedFault::DiskFull | InjectedFault::FailMarkers) {
                 self.report(&added);
             } else if self.mishaps().unfired.len() < MAX_FAULTS {
                 self.mishaps().unfired.push(added.clone());
@@ -197,32 +197,32 @@ impl Faults {
     pub fn affects(&self, api: i16) -> bool {
         self.is_any()
             && self.state.lock().active.iter().any(|active| match &active.fault {
-                Fault::LoseAnswer(requests) | Fault::Error(requests, _) => requests.api == api,
-                Fault::HoldMarkers { .. } | Fault::DiskFull | Fault::FailMarkers => false,
+                InjectedFault::LoseAnswer(requests) | InjectedFault::Error(requests, _) => requests.api == api,
+                InjectedFault::HoldMarkers { .. } | InjectedFault::DiskFull | InjectedFault::FailMarkers => false,
             })
     }
 
-    /// Returns the number and error code of a matching fault. The caller must then call [`Faults::trigger`].
+    /// Returns the number and error code of a matching fault. The caller must then call [`InjectedFaults::trigger`].
     pub fn error_for(&self, request: &RequestPattern, now: Now) -> Option<(u64, i16)> {
         self.find(now, |fault| match fault {
-            Fault::Error(requests, code) if requests.matches(request) => Some(*code),
-            Fault::Error(..)
-            | Fault::LoseAnswer(_)
-            | Fault::HoldMarkers { .. }
-            | Fault::DiskFull
-            | Fault::FailMarkers => None,
+            InjectedFault::Error(requests, code) if requests.matches(request) => Some(*code),
+            InjectedFault::Error(..)
+            | InjectedFault::LoseAnswer(_)
+            | InjectedFault::HoldMarkers { .. }
+            | InjectedFault::DiskFull
+            | InjectedFault::FailMarkers => None,
         })
     }
 
     /// Whether the response to this executed request must be dropped. If so, the fault counts as triggered.
     pub fn loses_response(&self, request: &RequestPattern, now: Now) -> bool {
         let found = self.find(now, |fault| match fault {
-            Fault::LoseAnswer(requests) if requests.matches(request) => Some(()),
-            Fault::Error(..)
-            | Fault::LoseAnswer(_)
-            | Fault::HoldMarkers { .. }
-            | Fault::DiskFull
-            | Fault::FailMarkers => None,
+            InjectedFault::LoseAnswer(requests) if requests.matches(request) => Some(()),
+            InjectedFault::Error(..)
+            | InjectedFault::LoseAnswer(_)
+            | InjectedFault::HoldMarkers { .. }
+            | InjectedFault::DiskFull
+            | InjectedFault::FailMarkers => None,
         });
         found.is_some_and(|(number, ())| self.trigger(number, now))
     }
@@ -244,12 +244,15 @@ impl Faults {
         }
         self.change(now, |state| {
             let (active, hold_ms) = state.active.iter_mut().find_map(|active| match &active.fault {
-                Fault::HoldMarkers { id: of, hold_ms } => {
+                InjectedFault::HoldMarkers { id: of, hold_ms } => {
                     let matches = active.left > 0 && of.as_ref().is_none_or(|of| of == id);
                     let hold_ms = *hold_ms;
                     matches.then_some((active, hold_ms))
                 }
-                Fault::Error(..) | Fault::LoseAnswer(_) | Fault::DiskFull | Fault::FailMarkers => None,
+                InjectedFault::Error(..)
+                | InjectedFault::LoseAnswer(_)
+                | InjectedFault::DiskFull
+                | InjectedFault::FailMarkers => None,
             })?;
             let until_mono_ms = now.mono_ms.saturating_add(hold_ms);
             active.left = 0;
@@ -261,14 +264,14 @@ impl Faults {
     }
 
     pub fn is_disk_full(&self, now: Now) -> bool {
-        self.is_active(&Fault::DiskFull, now)
+        self.is_active(&InjectedFault::DiskFull, now)
     }
 
     pub fn fails_markers(&self, now: Now) -> bool {
-        self.is_active(&Fault::FailMarkers, now)
+        self.is_active(&InjectedFault::FailMarkers, now)
     }
 
-    fn is_active(&self, wanted: &Fault, now: Now) -> bool {
+    fn is_active(&self, wanted: &InjectedFault, now: Now) -> bool {
         self.find(now, |fault| (fault == wanted).then_some(())).is_some()
     }
 
@@ -276,7 +279,7 @@ impl Faults {
         self.count.load(Ordering::Relaxed) > 0
     }
 
-    fn find<T>(&self, now: Now, filter: impl Fn(&Fault) -> Option<T>) -> Option<(u64, T)> {
+    fn find<T>(&self, now: Now, filter: impl Fn(&InjectedFault) -> Option<T>) -> Option<(u64, T)> {
         if !self.is_any() {
             return None;
         }

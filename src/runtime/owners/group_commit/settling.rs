@@ -7,8 +7,8 @@ use parking_lot::MutexGuard;
 
 use oncelog_metrics::SyncedFile;
 use oncelog_store::StoreError;
-use oncelog_store::disk::Flush;
-use oncelog_store::journal::{Pressure, Settlement};
+use oncelog_store::disk::FlushMethod;
+use oncelog_store::journal::{JournalPressure, JournalSettlement};
 use oncelog_store::space::SpaceLevel;
 
 use super::GroupCommit;
@@ -59,28 +59,28 @@ impl GroupCommit {
         self.flush_settlement(&settlement)
     }
 
-    fn has_time_for(&self, settlement: &Settlement) -> bool {
+    fn has_time_for(&self, settlement: &JournalSettlement) -> bool {
         match self.pressure() {
-            Pressure::Low => true,
-            Pressure::High => settlement.logs.len() <= HURRIED_LOGS,
-            Pressure::Full => false,
+            JournalPressure::Low => true,
+            JournalPressure::High => settlement.logs.len() <= HURRIED_LOGS,
+            JournalPressure::Full => false,
         }
     }
 
-    fn pressure(&self) -> Pressure {
+    fn pressure(&self) -> JournalPressure {
         let state = self.state.lock();
-        if state.demand.is_closed { Pressure::Full } else { state.journal.pressure() }
+        if state.demand.is_closed { JournalPressure::Full } else { state.journal.pressure() }
     }
 
     fn pause(&self) {
-        if self.pressure() == Pressure::Low {
+        if self.pressure() == JournalPressure::Low {
             std::thread::sleep(PACE);
         }
     }
 
     /// Flushes a log that has many new bytes, unless a settlement is urgent. Returns whether it did.
     pub fn write_back(&self) -> Result<bool, StoreError> {
-        if self.pressure() != Pressure::Low {
+        if self.pressure() != JournalPressure::Low {
             return Ok(false);
         }
         let Some(job) = self.state.lock().journal.next_write_back() else { return Ok(false) };
@@ -89,7 +89,7 @@ impl GroupCommit {
     }
 
     /// Flushes one log of a settlement. Returns false if none was left.
-    pub fn flush_next_log(&self, settlement: &mut Settlement) -> Result<bool, StoreError> {
+    pub fn flush_next_log(&self, settlement: &mut JournalSettlement) -> Result<bool, StoreError> {
         let Some(job) = settlement.logs.pop() else { return Ok(false) };
         self.timed(SyncedFile::Log, || job.run())?;
         Ok(true)
@@ -116,15 +116,15 @@ impl GroupCommit {
     }
 
     /// See [`oncelog_store::journal::Journal::next_settlement`].
-    pub fn next_settlement(&self) -> Option<Settlement> {
+    pub fn next_settlement(&self) -> Option<JournalSettlement> {
         self.state.lock().journal.next_settlement()
     }
 
     /// Flushes the remaining files of a settlement, and completes it. Logs may be written meanwhile.
-    pub fn flush_settlement(&self, settlement: &Settlement) -> Result<(), StoreError> {
+    pub fn flush_settlement(&self, settlement: &JournalSettlement) -> Result<(), StoreError> {
         let disk = &self.storage.disk;
         let sync_all = || disk.sync_all().map_err(|error| StoreError::from_sync("data directory", &error));
-        let has_many = Flush::of(&**disk, settlement.logs.len()) == Flush::Together;
+        let has_many = FlushMethod::of(&**disk, settlement.logs.len()) == FlushMethod::Together;
         // A flush of the whole file system can fail because of another program's file. Our files are then flushed one
         // by one, which still reports their own errors. So are those of all later settlements, because the failure may
         // have hit a log that is not in this one.

@@ -8,20 +8,20 @@ use std::sync::mpsc::Sender;
 
 use oncelog_engine::{Now, Offset};
 use oncelog_store::StoreError;
-use oncelog_store::log::{Change, RecoveryPoint};
+use oncelog_store::log::{CompactionChange, RecoveryPoint};
 
 use super::PartitionOwner;
 use super::turn::TurnBuffer;
-use crate::messages::Answer;
+use crate::messages::CompactionAnswer;
 use crate::messages::CompactionRequest;
-use crate::messages::Prepared;
+use crate::messages::PreparedCompaction;
 
 /// A `Prepare` that waits for its recovery point. Dropping it tells the cleaner that there will be none.
 pub(super) struct Preparing {
     /// The log end when the request arrived.
     at: Offset,
-    prepared: Prepared,
-    to: Sender<Answer>,
+    prepared: PreparedCompaction,
+    to: Sender<CompactionAnswer>,
 }
 
 impl PartitionOwner {
@@ -39,7 +39,7 @@ impl PartitionOwner {
                 let reader = self.log.reader();
                 let stable = self.stable_end();
                 let producers = self.engine.last_writes();
-                let prepared = Prepared { reader, stable, durably_stable: stable, producers };
+                let prepared = PreparedCompaction { reader, stable, durably_stable: stable, producers };
                 self.preparing = Some(Preparing { at: self.engine.log_end(), prepared, to });
                 self.store_point(buffer);
             }
@@ -72,19 +72,19 @@ impl PartitionOwner {
         {
             prepared.durably_stable = prepared.stable.min(point.active_base);
             // The send fails only if the cleaner has given up.
-            drop(to.send(Answer::Prepared(prepared)));
+            drop(to.send(CompactionAnswer::Prepared(prepared)));
         }
     }
 
-    fn apply(&mut self, mut change: Box<Change>) -> Result<Answer, StoreError> {
+    fn apply(&mut self, mut change: Box<CompactionChange>) -> Result<CompactionAnswer, StoreError> {
         if self.settings.backups.is_active() {
-            return Ok(Answer::Later(change));
+            return Ok(CompactionAnswer::Later(change));
         }
         match self.log.apply(&mut change) {
-            Ok(true) => Ok(Answer::Applied),
-            Ok(false) => Ok(Answer::Refused(change, None)),
+            Ok(true) => Ok(CompactionAnswer::Applied),
+            Ok(false) => Ok(CompactionAnswer::Refused(change, None)),
             Err(error) if error.is_fatal() => Err(error),
-            Err(error) => Ok(Answer::Refused(change, Some(error))),
+            Err(error) => Ok(CompactionAnswer::Refused(change, Some(error))),
         }
     }
 }

@@ -9,21 +9,21 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::{MarkerRequest, PendingRetries, RetryCause};
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap};
 use oncelog_store::StoreError;
-use oncelog_store::error::{Damage, DamageCause};
+use oncelog_store::error::{DamageCause, DataDamage};
 use oncelog_store::log::condemn_dir_of;
 use oncelog_store::log::repair::repair_advice;
 
 use super::load::{PartitionSource, read_again, salvage};
 use super::ownerless::{reply_damaged, reply_gone, reply_unopened};
-use super::published::{Availability, Published, SharedPartition};
-use super::turn::Phase;
+use super::published::{Availability, PartitionView, SharedPartition};
+use super::turn::StartupPhase;
 use super::{PartitionOwner, PartitionSettings, PartitionTurn};
 use crate::events::Event;
 use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, SealReport};
 use crate::owners::backup::{BackupFiles, FilesLookup};
 
 /// A partition in any state. [`turn`](Self::turn) passes messages on to the owner if there is one.
-pub struct Lifecycle {
+pub struct PartitionLifecycle {
     part: PartitionId,
     shared: Arc<SharedPartition>,
     settings: PartitionSettings,
@@ -84,11 +84,11 @@ enum LifecycleState {
     Unloaded(Box<PartitionSource>),
     Loaded(Box<PartitionOwner>),
     /// Holds the reason, and the source so that the files can be deleted with the topic.
-    Damaged(Damage, Box<PartitionSource>),
+    Damaged(DataDamage, Box<PartitionSource>),
     Gone,
 }
 
-impl Lifecycle {
+impl PartitionLifecycle {
     /// Creates a partition that is opened at its first message.
     pub fn unloaded(
         part: PartitionId,
@@ -134,7 +134,7 @@ impl Lifecycle {
     pub(crate) fn with_pending_markers(mut self, backlog: Vec<(u64, MarkerRequest)>) -> Self {
         if let (false, LifecycleState::Loaded(owner)) = (backlog.is_empty(), &self.state) {
             // Operators can still see which transaction blocks readers.
-            self.shared.publish(Published { availability: Availability::Unloaded, log_start: -1, ..owner.view() });
+            self.shared.publish(PartitionView { availability: Availability::Unloaded, log_start: -1, ..owner.view() });
         }
         self.backlog = backlog;
         self
@@ -180,7 +180,7 @@ impl Lifecycle {
     /// Creates a partition that recovery found damaged.
     pub fn damaged(
         part: PartitionId,
-        damage: Damage,
+        damage: DataDamage,
         source: PartitionSource,
         settings: PartitionSettings,
         shared: Arc<SharedPartition>,
@@ -191,7 +191,7 @@ impl Lifecycle {
         lifecycle
     }
 
-    pub fn damage(&self) -> Option<&Damage> {
+    pub fn damage(&self) -> Option<&DataDamage> {
         match &self.state {
             LifecycleState::Damaged(damage, _) => Some(damage),
             LifecycleState::Unloaded(_) | LifecycleState::Loaded(_) | LifecycleState::Gone => None,
@@ -355,7 +355,7 @@ impl Lifecycle {
                 source.dir.display()
             ))),
             Err(error) if error.is_fatal() => Err(error),
-            Err(StoreError::Damaged(Damage { why, cause: DamageCause::Content })) => {
+            Err(StoreError::Damaged(DataDamage { why, cause: DamageCause::Content })) => {
                 tracing::error!(part = self.part.0, why, "a partition that could not be read is damaged too");
                 Ok(())
             }
@@ -386,8 +386,11 @@ impl Lifecycle {
                     break;
                 }
             };
-            let mut turn =
-                owner.turn_to_disk(vec![PartitionMessage::WriteMarkers(self.backlog.clone())], Phase::Serving, now)?;
+            let mut turn = owner.turn_to_disk(
+                vec![PartitionMessage::WriteMarkers(self.backlog.clone())],
+                StartupPhase::Serving,
+                now,
+            )?;
             match turn.damaged {
                 Some(damage) => self.quarantine(damage, now),
                 None if marker_write(&turn.at_once) == MarkerWrite::Written => {
@@ -477,10 +480,10 @@ impl Lifecycle {
 
     /// Makes a damaged partition refuse writes and serve reads only up to the damage. The files are left unchanged, so
     /// a restart after their repair serves them again.
-    fn quarantine(&mut self, damage: Damage, now: Now) {
+    fn quarantine(&mut self, damage: DataDamage, now: Now) {
         self.backlog.clear();
         self.reread = damage.is_failed_read().then(|| Reread::after(REREAD_FIRST_MS, now));
-        let Damage { why, cause } = damage;
+        let DataDamage { why, cause } = damage;
         let (source, synced) = match std::mem::replace(&mut self.state, LifecycleState::Gone) {
             LifecycleState::Unloaded(source) | LifecycleState::Damaged(_, source) => (source, None),
             LifecycleState::Loaded(owner) => {
@@ -498,7 +501,7 @@ impl Lifecycle {
         };
         let advice = repair_advice(self.settings.config.cluster.is_enabled);
         tracing::error!(part = self.part.0, why, "partition damaged, appends are refused: {readable}; {advice}");
-        self.state = LifecycleState::Damaged(Damage { why: format!("{why}; {readable}"), cause }, source);
+        self.state = LifecycleState::Damaged(DataDamage { why: format!("{why}; {readable}"), cause }, source);
     }
 
     /// Removes a deleted topic's files, unless a new topic with the same name owns the directory by now. Readers that
@@ -513,7 +516,7 @@ impl Lifecycle {
             LifecycleState::Loaded(owner) => Some(owner.into_source()),
             LifecycleState::Gone => None,
         };
-        self.shared.publish(Published::unavailable(Availability::Gone));
+        self.shared.publish(PartitionView::unavailable(Availability::Gone));
         let Some(source) = source else { return };
         self.settings.commits.forget(self.part);
         let removed = match condemn_dir_of(&*source.disk, &source.dir, source.topic.id) {

@@ -3,25 +3,25 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::check::TimestampType;
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::log::epochs::{is_nearly, topic_id_text};
-use oncelog_engine::log::scan::{Tail, Verdict};
-use oncelog_engine::log::{Incarnations, Retention, SegmentSettings};
-use oncelog_engine::partition::{Aborted, Partition};
+use oncelog_engine::log::scan::{CrashTail, TailVerdict};
+use oncelog_engine::log::{Incarnations, RetentionLimits, SegmentSettings};
+use oncelog_engine::partition::{AbortedTxn, PartitionState};
 use oncelog_engine::{Now, Offset, PartitionId, Producer, SortedSet};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
-use oncelog_store::error::Damage;
+use oncelog_store::error::DataDamage;
 use oncelog_store::journal::read_replayed_files;
 use oncelog_store::log::{
-    DirOwner, Log, LogFacts, LogReader, OpenReport, Replay, Scrub, TruncatedTail, TxnIndexes, delete_dir_of, dir_owner,
-    end_of, span_of, write_topic_id,
+    DirOwner, Log, LogFacts, LogReader, LogVisitor, OpenReport, SegmentScrub, TruncatedTail, TxnIndexes, delete_dir_of,
+    dir_owner, end_of, span_of, write_topic_id,
 };
 
-use super::published::{Availability, Published, SharedPartition};
+use super::published::{Availability, PartitionView, SharedPartition};
 use super::recovery_point::UnverifiedBytes;
 use super::restore_gap::{GapOrder, GapWriter};
 use super::traffic::TrafficCounter;
@@ -41,23 +41,23 @@ pub struct PartitionSource {
     /// Whether the previous process shut down cleanly, so that file sizes can be trusted.
     pub clean: bool,
     pub timestamp_type: TimestampType,
-    pub retention: Option<Retention>,
+    pub retention: Option<RetentionLimits>,
     /// A log end that is known to have been on disk. Data missing below it is damage, not a torn tail.
     pub durable_end: i64,
     /// Why the journal could not be applied to the log, which is then not served beyond `durable_end`.
-    pub replay_error: Option<Damage>,
+    pub replay_error: Option<DataDamage>,
     /// Set after a restore, until the log has its gap.
     pub gap_order: Option<Arc<GapOrder>>,
 }
 
 /// Rebuilds a partition's state from its log.
-pub struct Rebuild {
-    pub engine: Partition,
-    fresh: Partition,
+pub struct StateRebuild {
+    pub engine: PartitionState,
+    fresh: PartitionState,
     now: Now,
 }
 
-impl Replay for Rebuild {
+impl LogVisitor for StateRebuild {
     fn snapshot(&mut self, bytes: &[u8]) -> bool {
         let mut engine = self.fresh.clone();
         let valid = engine.restore(bytes, self.now).is_ok();
@@ -67,7 +67,7 @@ impl Replay for Rebuild {
         valid
     }
 
-    fn batch(&mut self, header: &Header, control: Option<&[u8]>) -> Option<Aborted> {
+    fn batch(&mut self, header: &BatchHeader, control: Option<&[u8]>) -> Option<AbortedTxn> {
         self.engine.replay(header, control, self.now)
     }
 }
@@ -169,8 +169,8 @@ pub(super) fn salvage(
     settings: &PartitionSettings,
     synced: Option<Offset>,
     now: Now,
-) -> (Published, Option<LogReader>) {
-    let nothing = (Published::unavailable(Availability::Damaged), None);
+) -> (PartitionView, Option<LogReader>) {
+    let nothing = (PartitionView::unavailable(Availability::Damaged), None);
     let ours = match (dir_owner(&*source.disk, &source.dir), source.row.point) {
         (Ok(DirOwner::Topic(topic)), _) => topic == source.topic.id,
         (Ok(DirOwner::Unknown), point) => point.is_some(),
@@ -180,7 +180,7 @@ pub(super) fn salvage(
         return nothing;
     }
     let start = source.row.log_start;
-    let mut rebuild = Rebuild::of(start, now);
+    let mut rebuild = StateRebuild::of(start, now);
     let disk = Arc::clone(&source.disk);
     let starts = source.epochs(&settings.starts);
     match Log::open_damaged(disk, &source.dir, source.log, source.open_options(&starts), &mut rebuild) {
@@ -192,8 +192,8 @@ pub(super) fn salvage(
             let synced = synced.or(source.replay_error.as_ref().map(|_| source.durable_end));
             let end = synced.map_or(salvaged.end, |synced| synced.clamp(start, salvaged.end));
             let last_stable = engine.first_unstable().unwrap_or(end).min(end);
-            let open = Published::open(start, end, last_stable, None).visible_in(&salvaged.reader);
-            (Published { availability: Availability::Damaged, ..open }, Some(salvaged.reader))
+            let open = PartitionView::open(start, end, last_stable, None).visible_in(&salvaged.reader);
+            (PartitionView { availability: Availability::Damaged, ..open }, Some(salvaged.reader))
         }
         Ok(_) => nothing,
         Err(error) => {
@@ -203,9 +203,9 @@ pub(super) fn salvage(
     }
 }
 
-impl Rebuild {
+impl StateRebuild {
     pub fn of(log_start: Offset, now: Now) -> Self {
-        let fresh = Partition::new(log_start, log_start);
+        let fresh = PartitionState::new(log_start, log_start);
         Self { engine: fresh.clone(), fresh, now }
     }
 }
@@ -247,12 +247,13 @@ impl PartitionSource {
 
     /// Prepares the scrub of an unopened partition. Returns `None` if it has no records, and fails if only opening it can
     /// show where it ends.
-    pub fn scrub(&self, starts: &Incarnations, from: Offset) -> Result<Option<Scrub>, StoreError> {
+    pub fn scrub(&self, starts: &Incarnations, from: Offset) -> Result<Option<SegmentScrub>, StoreError> {
         match end_of(&*self.disk, &self.dir, self.row.point)?.filter(|end| *end >= self.durable_end) {
             Some(0) => Ok(None),
             Some(_) => {
                 let starts = self.epochs(starts);
-                Scrub::of_unopened(Arc::clone(&self.disk), &self.dir, &self.open_options(&starts), from).map(Some)
+                SegmentScrub::of_unopened(Arc::clone(&self.disk), &self.dir, &self.open_options(&starts), from)
+                    .map(Some)
             }
             None => Err(StoreError::Busy(format!("{}: the log is not recovered yet", self.dir.display()))),
         }
@@ -282,7 +283,7 @@ pub(super) fn read_again(source: &PartitionSource, settings: &PartitionSettings,
 }
 
 /// Tries a second time after a failed read, so that a single one does not put the partition into quarantine.
-fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(Log, Partition), StoreError> {
+fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(Log, PartitionState), StoreError> {
     match open_once(source, settings, now) {
         Err(StoreError::Damaged(damage)) if damage.is_failed_read() => {
             tracing::warn!(why = damage.why, "a partition could not be read and is tried again");
@@ -292,7 +293,11 @@ fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Res
     }
 }
 
-fn open_once(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(Log, Partition), StoreError> {
+fn open_once(
+    source: &PartitionSource,
+    settings: &PartitionSettings,
+    now: Now,
+) -> Result<(Log, PartitionState), StoreError> {
     let start = source.row.log_start;
     let starts = source.epochs(&settings.starts);
     if let Some(damage) = &source.replay_error {
@@ -300,10 +305,10 @@ fn open_once(source: &PartitionSource, settings: &PartitionSettings, now: Now) -
     }
     if !log_exists(source)? {
         let log = Log::create(Arc::clone(&source.disk), &source.dir, source.topic.id, starts.current(), source.log)?;
-        return Ok((log, Partition::new(start, start)));
+        return Ok((log, PartitionState::new(start, start)));
     }
-    let mut rebuild = Rebuild::of(start, now);
-    let tail = source.topic.part(source.row.index).map_or(Tail::MayBeTorn, |part| settings.this_boot.tail(part));
+    let mut rebuild = StateRebuild::of(start, now);
+    let tail = source.topic.part(source.row.index).map_or(CrashTail::MayBeTorn, |part| settings.this_boot.tail(part));
     let facts = LogFacts { tail, ..source.open_options(&starts) };
     let (log, opened) = Log::open(Arc::clone(&source.disk), &source.dir, source.log, facts, &mut rebuild)?;
     log_recovery(source, &opened);
@@ -331,7 +336,7 @@ fn log_recovery(source: &PartitionSource, opened: &OpenReport) {
         let file = path.display();
         let kept = kept.as_ref().map(|kept| kept.display().to_string());
         let end = opened.next_offset;
-        if *verdict == Verdict::Hole {
+        if *verdict == TailVerdict::Hole {
             // This is either a crash that persisted pages out of order, or bit rot. The two look the same.
             let what = "log truncated at a damaged batch that valid ones follow: acknowledged records may be lost";
             tracing::error!(%file, position, bytes, end, kept, "{what}");

@@ -21,23 +21,23 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use oncelog_config::{Config, Durability};
-use oncelog_engine::batch::{AssignedBatch, Header};
+use oncelog_engine::batch::{AssignedBatch, BatchHeader};
 use oncelog_engine::log::Incarnations;
-use oncelog_engine::partition::Partition;
+use oncelog_engine::partition::PartitionState;
 use oncelog_engine::{Now, Offset, PartitionId};
 use oncelog_engine::{SortedSet, TransactionalId};
 use oncelog_store::StoreError;
-use oncelog_store::disk::{Appends, FlushRoute};
-use oncelog_store::error::Damage;
+use oncelog_store::disk::{FlushRoute, FlushedAppends};
+use oncelog_store::error::DataDamage;
 use oncelog_store::log::{Log, SyncJob};
-use oncelog_store::space::Space;
+use oncelog_store::space::DiskSpace;
 use oncelog_store::this_boot::ThisBoot;
 
-use crate::events::Events;
+use crate::events::EventReaders;
 use crate::messages::{Outgoing, PartitionConfig};
-use crate::owners::backup::Backups;
+use crate::owners::backup::BackupState;
 use crate::owners::group_commit::GroupCommit;
-use published::{Published, SharedPartition};
+use published::{PartitionView, SharedPartition};
 use recovery_point::UnverifiedBytes;
 pub use recovery_point::{IDLE_POINT_BYTES, UnverifiedTotal, recovery_point_bytes_within};
 use traffic::TrafficCounter;
@@ -59,9 +59,9 @@ pub struct PartitionSettings {
     /// How many producers all open partitions remember.
     pub producers: Arc<AtomicUsize>,
     pub commits: Arc<GroupCommit>,
-    pub events: Events,
-    pub space: Arc<Space>,
-    pub backups: Arc<Backups>,
+    pub events: EventReaders,
+    pub space: Arc<DiskSpace>,
+    pub backups: Arc<BackupState>,
     pub this_boot: Arc<ThisBoot>,
 }
 
@@ -76,10 +76,10 @@ pub(crate) const LIGHT_BYTES: usize = 64 << 10;
 /// 4. `trim` moves the log start, when a turn finds a message of retention or DeleteRecords.
 /// 5. `compact` serves the cleaner, which compacts the log on its own thread.
 ///
-/// [`lifecycle::Lifecycle`] creates the owner, and replies for the partition while there is none.
+/// [`lifecycle::PartitionLifecycle`] creates the owner, and replies for the partition while there is none.
 pub struct PartitionOwner {
     part: PartitionId,
-    engine: Partition,
+    engine: PartitionState,
     producers: producer_count::ProducerCount,
     log: Log,
     shared: Arc<SharedPartition>,
@@ -121,7 +121,7 @@ pub struct PartitionTurn {
     /// The appends to pass to group commit.
     pub sync: Option<PendingFlush>,
     /// Describes damage that the turn found in the files. If it is set, this was the owner's last turn.
-    pub damaged: Option<Damage>,
+    pub damaged: Option<DataDamage>,
 }
 
 /// Appends that are written but not flushed.
@@ -136,13 +136,13 @@ pub struct PendingFlush {
     /// point that would survive a power cut.
     pub needs_rows: bool,
     /// The view to publish when they are on disk.
-    pub view: Published,
+    pub view: PartitionView,
 }
 
 impl PendingFlush {
     /// See [`SyncJob::route`].
     pub(crate) fn route(&self) -> FlushRoute {
-        self.job.route(if self.needs_rows { Appends::Other } else { Appends::Plain })
+        self.job.route(if self.needs_rows { FlushedAppends::Other } else { FlushedAppends::Plain })
     }
 
     pub(crate) fn merge(self, later: Self, entry_bytes: usize) -> Self {
@@ -195,7 +195,7 @@ impl PartitionOwner {
         self.part
     }
 
-    pub fn has_open_grant(&self, header: &Header, txn: Option<&TransactionalId>) -> bool {
+    pub fn has_open_grant(&self, header: &BatchHeader, txn: Option<&TransactionalId>) -> bool {
         self.engine.has_open_grant(header, txn)
     }
 

@@ -4,7 +4,9 @@ use oncelog_engine::txn::lost::TxnRecords;
 use oncelog_engine::{PartitionId, Refusal};
 
 use super::turn::{SEALED_DAMAGED, seal_report};
-use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed};
+use crate::messages::{
+    CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, SealedPartition,
+};
 
 const SEALED_UNOPENED: SealState = SealState::Durable(0);
 
@@ -14,7 +16,7 @@ pub(crate) fn reply_gone(part: PartitionId, message: PartitionMessage) -> Option
 }
 
 /// Replies for a partition that cannot be opened yet. Markers fail and are retried. It counts as sealed at offset 0, so
-/// the seal of a transaction that may have written here must not come this far; see `Lifecycle::keep_seals`.
+/// the seal of a transaction that may have written here must not come this far; see `PartitionLifecycle::keep_seals`.
 pub(super) fn reply_unopened(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
     let refusal = Refusal::KafkaStorageError;
     reply_without_owner(part, message, refusal, SEALED_UNOPENED, MarkerStatus::Failed(refusal))
@@ -44,7 +46,7 @@ fn reply_without_owner(
         }
         PartitionMessage::Seal { id, number, attempt, .. } => {
             let records = if state == SEALED_UNOPENED { TxnRecords::None } else { TxnRecords::Unknown };
-            Some(seal_report(Sealed { id, number, attempt, part, state, records }, state))
+            Some(seal_report(SealedPartition { id, number, attempt, part, state, records }, state))
         }
         PartitionMessage::WriteMarkers(requests) => {
             let decision_ids = requests.into_iter().map(|(decision_id, _)| decision_id).collect();

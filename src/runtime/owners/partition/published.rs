@@ -14,7 +14,7 @@ use oncelog_store::log::LogReader;
 
 use crate::messages::Outgoing;
 use crate::owners::group_commit::Flushes;
-use crate::owners::partition::subscriptions::Subscribers;
+use crate::owners::partition::subscriptions::PartitionSubscribers;
 use crate::waiting::flush_queue::FlushQueue;
 
 /// Whether a partition can be read.
@@ -41,7 +41,7 @@ impl Availability {
 
 /// The view of one partition. With `durability = "strict"`, everything below `high_watermark` is on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Published {
+pub struct PartitionView {
     pub availability: Availability,
     pub log_start: Offset,
     pub high_watermark: Offset,
@@ -61,7 +61,7 @@ pub struct OldestOpen {
 
 /// Returns whether a transaction blocks `read_committed` consumers. This includes a partition that startup could not
 /// serve because the disk was full, since its consumers wait for the same transaction.
-pub fn holds_back(view: &Published) -> bool {
+pub fn holds_back(view: &PartitionView) -> bool {
     match view.availability {
         Availability::Open => view.last_stable < view.high_watermark,
         Availability::Unloaded => view.oldest_open.is_some(),
@@ -70,11 +70,11 @@ pub fn holds_back(view: &Published) -> bool {
 }
 
 /// Returns the age of the oldest open transaction, or 0.
-pub fn held_ms(view: &Published, wall_ms: i64) -> i64 {
+pub fn held_ms(view: &PartitionView, wall_ms: i64) -> i64 {
     view.oldest_open.map_or(0, |open| wall_ms.saturating_sub(open.started_wall_ms).max(0))
 }
 
-impl Published {
+impl PartitionView {
     pub fn open(
         log_start: Offset,
         high_watermark: Offset,
@@ -109,7 +109,7 @@ impl Published {
 
 /// Stable offsets that hold no committed record, as a reader last found them at the end of the log.
 #[derive(Debug, Clone, Default)]
-pub struct Tail {
+pub struct EmptyTail {
     pub offsets: Range<Offset>,
     /// Whether the search has reached a committed record or the log start.
     pub is_whole: bool,
@@ -121,11 +121,11 @@ pub struct SharedPartition {
     pub leader_epoch: i32,
     /// The messages that wait for the log to reach the disk, by offset.
     pub flush_queue: FlushQueue<Outgoing>,
-    published: watch::Sender<Published>,
-    pub(super) subscribers: Arc<Subscribers>,
+    published: watch::Sender<PartitionView>,
+    pub(super) subscribers: Arc<PartitionSubscribers>,
     reader: Mutex<Option<LogReader>>,
     pub(crate) flushes: Mutex<Flushes>,
-    pub(crate) tail: Mutex<Tail>,
+    pub(crate) tail: Mutex<EmptyTail>,
     producers: AtomicUsize,
     appended_bytes: AtomicU64,
     acknowledged_end: AtomicI64,
@@ -137,7 +137,7 @@ impl SharedPartition {
         Self {
             leader_epoch,
             flush_queue: FlushQueue::new(0),
-            published: watch::Sender::new(Published::unavailable(Availability::Unloaded)),
+            published: watch::Sender::new(PartitionView::unavailable(Availability::Unloaded)),
             subscribers: Arc::default(),
             reader: Mutex::new(None),
             flushes: Mutex::default(),
@@ -149,7 +149,7 @@ impl SharedPartition {
         }
     }
 
-    pub fn published(&self) -> Published {
+    pub fn published(&self) -> PartitionView {
         *self.published.borrow()
     }
 
@@ -185,7 +185,7 @@ impl SharedPartition {
         self.published.borrow().availability == Availability::Unloaded
     }
 
-    pub fn watch(&self) -> watch::Receiver<Published> {
+    pub fn watch(&self) -> watch::Receiver<PartitionView> {
         self.published.subscribe()
     }
 
@@ -202,7 +202,7 @@ impl SharedPartition {
     /// Tells waiting readers that a follower has opened the log again, and publishes nothing more here.
     pub fn retire(&self) {
         self.published.send_modify(|_| self.is_retired.store(true, Ordering::Release));
-        self.subscribers.tell(&self.published(), &Published::unavailable(Availability::Unloaded));
+        self.subscribers.tell(&self.published(), &PartitionView::unavailable(Availability::Unloaded));
     }
 
     pub fn is_retired(&self) -> bool {
@@ -215,7 +215,7 @@ impl SharedPartition {
 
     /// Publishes the readable part of a damaged partition. The new reader knows no marker above the damage, so it must
     /// never be paired with the old, longer view. It therefore replaces an existing reader only after the view.
-    pub(super) fn publish_salvaged(&self, view: Published, reader: Option<LogReader>) {
+    pub(super) fn publish_salvaged(&self, view: PartitionView, reader: Option<LogReader>) {
         let Some(reader) = reader else { return self.publish(view) };
         self.reader.lock().get_or_insert_with(|| reader.clone());
         self.publish(view);
@@ -224,16 +224,16 @@ impl SharedPartition {
 
     /// Publishes a view. The high watermark and the last stable offset never move back (T-1202). A late flush cannot
     /// revive a damaged or deleted partition, but a damaged one can still be deleted.
-    pub fn publish(&self, view: Published) {
+    pub fn publish(&self, view: PartitionView) {
         self.change(|now| {
             if now.availability.is_final() && view.availability != Availability::Gone {
                 return *now;
             }
-            let serves = |view: &Published| view.availability == Availability::Open;
+            let serves = |view: &PartitionView| view.availability == Availability::Open;
             if serves(now) && serves(&view) {
                 // The view of a late flush must not replace the oldest open transaction of a newer view.
                 let is_older = view.high_watermark < now.high_watermark;
-                Published {
+                PartitionView {
                     log_start: now.log_start.max(view.log_start),
                     high_watermark: now.high_watermark.max(view.high_watermark),
                     last_stable: now.last_stable.max(view.last_stable),
@@ -250,14 +250,14 @@ impl SharedPartition {
     pub(crate) fn move_log_start(&self, log_start: Offset) {
         self.change(|now| {
             if now.availability == Availability::Open && now.log_start < log_start {
-                Published { log_start, last_stable: now.last_stable.max(log_start), ..*now }
+                PartitionView { log_start, last_stable: now.last_stable.max(log_start), ..*now }
             } else {
                 *now
             }
         });
     }
 
-    fn change(&self, next: impl FnOnce(&Published) -> Published) {
+    fn change(&self, next: impl FnOnce(&PartitionView) -> PartitionView) {
         let mut change = None;
         self.published.send_if_modified(|now| {
             let before = std::mem::replace(now, next(now));

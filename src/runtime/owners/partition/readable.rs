@@ -10,14 +10,14 @@ use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_store::StoreError;
 use oncelog_store::log::LogReader;
 
-use crate::owners::partition::published::{Availability, Published, SharedPartition, Tail};
-use crate::owners::partition::subscriptions::Subscribers;
+use crate::owners::partition::published::{Availability, EmptyTail, PartitionView, SharedPartition};
+use crate::owners::partition::subscriptions::PartitionSubscribers;
 
 /// A view of a partition, and the files that belong to it.
 #[derive(Clone)]
-pub struct Readable {
+pub struct ReadableLog {
     /// The view is taken once and used for the whole read (T-503).
-    pub published: Published,
+    pub published: PartitionView,
     pub(crate) part: PartitionId,
     shared: Arc<SharedPartition>,
     reader: Option<LogReader>,
@@ -25,7 +25,7 @@ pub struct Readable {
     first_layout: u64,
 }
 
-impl Readable {
+impl ReadableLog {
     /// Takes the files before the view, so the view is valid as long as the files have not been replaced.
     pub(crate) fn of(part: PartitionId, shared: Arc<SharedPartition>) -> Self {
         let reader = shared.reader();
@@ -86,24 +86,24 @@ impl Readable {
         self.shared.unused()
     }
 
-    pub(crate) fn tail(&self) -> Tail {
+    pub(crate) fn tail(&self) -> EmptyTail {
         self.shared.tail.lock().clone()
     }
 
-    pub(crate) fn set_tail(&self, tail: Tail) {
+    pub(crate) fn set_tail(&self, tail: EmptyTail) {
         *self.shared.tail.lock() = tail;
     }
 
     /// The view of this moment, which can be later than [`published`](Self::published).
-    pub fn latest(&self) -> Published {
+    pub fn latest(&self) -> PartitionView {
         self.shared.published()
     }
 
-    pub fn subscribers(&self) -> &Arc<Subscribers> {
+    pub fn subscribers(&self) -> &Arc<PartitionSubscribers> {
         &self.shared.subscribers
     }
 
-    pub fn watch(&self) -> watch::Receiver<Published> {
+    pub fn watch(&self) -> watch::Receiver<PartitionView> {
         self.shared.watch()
     }
 
@@ -169,8 +169,8 @@ pub(crate) enum ReadFailure {
 ///
 /// # Errors
 /// `UnknownTopicOrPartition` if the partition is deleted, and `KafkaStorageError` if nothing can be read.
-pub fn bounds(view: &Published) -> Result<ReadBounds, Refusal> {
-    let Published { log_start, high_watermark, last_stable, .. } = *view;
+pub fn bounds(view: &PartitionView) -> Result<ReadBounds, Refusal> {
+    let PartitionView { log_start, high_watermark, last_stable, .. } = *view;
     match view.availability {
         Availability::Damaged if high_watermark >= 0 => Ok(ReadBounds { log_start, high_watermark, last_stable }),
         Availability::Open => Ok(ReadBounds { log_start, high_watermark, last_stable }),
@@ -180,7 +180,7 @@ pub fn bounds(view: &Published) -> Result<ReadBounds, Refusal> {
 }
 
 /// Like [`bounds`], but refuses a damaged partition, because its true end is unknown.
-pub fn whole_bounds(view: &Published) -> Result<ReadBounds, Refusal> {
+pub fn whole_bounds(view: &PartitionView) -> Result<ReadBounds, Refusal> {
     match view.availability {
         Availability::Damaged => Err(Refusal::KafkaStorageError),
         Availability::Open | Availability::Unloaded | Availability::Gone => bounds(view),
@@ -189,7 +189,7 @@ pub fn whole_bounds(view: &Published) -> Result<ReadBounds, Refusal> {
 
 /// Like [`bounds`], but refuses a read at or above the limit of a damaged partition with `KafkaStorageError`. The
 /// client must neither wait for records there nor take its offset to be out of range.
-pub fn bounds_at(view: &Published, from: Offset, isolation: Isolation) -> Result<ReadBounds, Refusal> {
+pub fn bounds_at(view: &PartitionView, from: Offset, isolation: Isolation) -> Result<ReadBounds, Refusal> {
     let bounds = bounds(view)?;
     let is_damaged = view.availability == Availability::Damaged;
     if is_damaged && from >= bounds.limit(isolation) { Err(Refusal::KafkaStorageError) } else { Ok(bounds) }

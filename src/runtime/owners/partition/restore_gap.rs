@@ -1,12 +1,12 @@
 //! Gives a log its gap after a restore, when it is loaded and before anybody can read it.
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::marker::{self, Marker};
+use oncelog_engine::batch::marker::{self, TxnMarker};
 use oncelog_engine::log::incarnations::wall_ms_of;
 use oncelog_engine::log::loss::{LastBatch, LogLoss};
 use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap};
-use oncelog_engine::partition::Partition;
+use oncelog_engine::partition::PartitionState;
 use oncelog_engine::{Now, Offset, Outcome, Producer, SortedMap};
 use oncelog_store::StoreError;
 use oncelog_store::log::Log;
@@ -27,7 +27,7 @@ pub struct GapOrder {
 pub(super) struct GapWriter<'a> {
     pub(super) order: &'a GapOrder,
     pub(super) log: &'a mut Log,
-    pub(super) engine: &'a mut Partition,
+    pub(super) engine: &'a mut PartitionState,
     pub(super) source: &'a PartitionSource,
     pub(super) settings: &'a PartitionSettings,
     pub(super) now: Now,
@@ -75,7 +75,7 @@ impl GapWriter<'_> {
             }
         }
         let Some(first) = aborted.values().copied().min() else { return Ok(end) };
-        let stays = |header: &Header| {
+        let stays = |header: &BatchHeader| {
             !header.is_transactional()
                 || aborted.get(&header.producer_id).is_none_or(|first| header.base_offset < *first)
         };
@@ -89,13 +89,13 @@ impl GapWriter<'_> {
             return Ok(());
         }
         let producer = self.order.producer;
-        let marker = Marker { producer, outcome: Outcome::Abort, coordinator_epoch: self.settings.incarnation };
+        let marker = TxnMarker { producer, outcome: Outcome::Abort, coordinator_epoch: self.settings.incarnation };
         let log_append_time = self.source.timestamp_type == TimestampType::LogAppendTime;
         let bytes =
             marker::write(&marker, end, self.source.leader_epoch(self.settings), self.now.wall_ms, log_append_time);
         self.log.roll_at_next_append();
         self.log.append(&[bytes.to_vec()], self.now.wall_ms)?;
-        if let Some(header) = Header::read(&bytes) {
+        if let Some(header) = BatchHeader::read(&bytes) {
             self.engine.replay(&header, Some(&bytes), self.now);
         }
         self.log.sync_now()

@@ -8,13 +8,13 @@ use tokio::sync::Notify;
 use oncelog_engine::fetch::Isolation;
 use oncelog_engine::{SortedMap, SortedSet};
 
-use super::published::Published;
+use super::published::PartitionView;
 
 /// One reader's subscriptions, each under a key of its choice. They keep no partition's files open.
 #[derive(Default)]
-pub struct Subscriptions {
+pub struct ReaderSubscriptions {
     changes: Arc<Changes>,
-    by_key: SortedMap<u64, Arc<Subscribers>>,
+    by_key: SortedMap<u64, Arc<PartitionSubscribers>>,
 }
 
 #[derive(Default)]
@@ -25,7 +25,7 @@ struct Changes {
 
 /// The subscriptions to one partition.
 #[derive(Default)]
-pub struct Subscribers(Mutex<SortedMap<SubscriptionId, (Arc<Changes>, Isolation)>>);
+pub struct PartitionSubscribers(Mutex<SortedMap<SubscriptionId, (Arc<Changes>, Isolation)>>);
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct SubscriptionId {
@@ -33,10 +33,10 @@ struct SubscriptionId {
     key: u64,
 }
 
-impl Subscribers {
+impl PartitionSubscribers {
     /// Tells all readers of a view that has been published, and wakes those whose wait it can end. Those must subscribe
     /// again, so a reader that has left costs nothing further.
-    pub(super) fn tell(&self, before: &Published, now: &Published) {
+    pub(super) fn tell(&self, before: &PartitionView, now: &PartitionView) {
         let wakes_all = before.availability != now.availability || before.log_start != now.log_start;
         self.0.lock().retain(|id, (changes, isolation)| {
             changes.keys.lock().insert(id.key);
@@ -53,9 +53,9 @@ impl Subscribers {
     }
 }
 
-impl Subscriptions {
+impl ReaderSubscriptions {
     /// The caller must read the partition's view after this call, or it can miss a change.
-    pub fn subscribe(&mut self, key: u64, partition: &Arc<Subscribers>, isolation: Isolation) {
+    pub fn subscribe(&mut self, key: u64, partition: &Arc<PartitionSubscribers>, isolation: Isolation) {
         if let Some(earlier) = self.by_key.insert(key, Arc::clone(partition)) {
             earlier.0.lock().remove(&self.id(key));
         }
@@ -89,7 +89,7 @@ impl Subscriptions {
     }
 }
 
-impl Drop for Subscriptions {
+impl Drop for ReaderSubscriptions {
     fn drop(&mut self) {
         for (key, partition) in &self.by_key {
             partition.0.lock().remove(&self.id(*key));
@@ -110,8 +110,8 @@ mod tests {
         use Isolation::{ReadCommitted, ReadUncommitted};
         let check = |isolation, change: fn(&SharedPartition), is_told: bool, wakes: bool| {
             let shared = SharedPartition::unloaded(0);
-            shared.publish(Published::open(0, 5, 5, None));
-            let mut reader = Subscriptions::default();
+            shared.publish(PartitionView::open(0, 5, 5, None));
+            let mut reader = ReaderSubscriptions::default();
             reader.subscribe(7, &shared.subscribers, isolation);
             reader.subscribe(8, &shared.subscribers, isolation);
             reader.remove(8);
@@ -122,11 +122,11 @@ mod tests {
             drop(reader);
             assert!(shared.subscribers.0.lock().is_empty());
         };
-        check(ReadUncommitted, |it| it.publish(Published::open(0, 5, 5, None)), false, false);
-        check(ReadUncommitted, |it| it.publish(Published::open(0, 9, 5, None)), true, true);
-        check(ReadCommitted, |it| it.publish(Published::open(0, 9, 5, None)), true, false);
-        check(ReadCommitted, |it| it.publish(Published::open(0, 9, 9, None)), true, true);
-        check(ReadCommitted, |it| it.publish(Published::unavailable(Availability::Gone)), true, true);
+        check(ReadUncommitted, |it| it.publish(PartitionView::open(0, 5, 5, None)), false, false);
+        check(ReadUncommitted, |it| it.publish(PartitionView::open(0, 9, 5, None)), true, true);
+        check(ReadCommitted, |it| it.publish(PartitionView::open(0, 9, 5, None)), true, false);
+        check(ReadCommitted, |it| it.publish(PartitionView::open(0, 9, 9, None)), true, true);
+        check(ReadCommitted, |it| it.publish(PartitionView::unavailable(Availability::Gone)), true, true);
         check(ReadCommitted, |it| it.move_log_start(2), true, true);
         check(ReadCommitted, SharedPartition::retire, true, true);
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::{Outcome, Producer, SortedMap, TopicName};
 use oncelog_metrics::{Metrics, TopicTraffic};
 
@@ -32,7 +32,7 @@ pub(super) struct TrafficCounter {
 }
 
 impl Counted {
-    pub(super) fn batch(header: &Header, bytes: usize) -> Self {
+    pub(super) fn batch(header: &BatchHeader, bytes: usize) -> Self {
         let within = header.producer().filter(|_| header.is_transactional()).map(|producer| producer.id);
         let records = u64::try_from(header.count).unwrap_or(0);
         Self::Batch { within, records, bytes: u64::try_from(bytes).unwrap_or(0) }

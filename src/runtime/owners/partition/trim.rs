@@ -10,14 +10,14 @@
 //! Messages connect the steps, so appends do not wait for the whole sequence.
 
 use oncelog_engine::known_bugs::{Bug, is_in};
-use oncelog_engine::log::Retention;
+use oncelog_engine::log::RetentionLimits;
 use oncelog_engine::{Now, Offset, Refusal, ReplyTo};
 use oncelog_store::StoreError;
 use oncelog_store::log::{DroppedSegments, FilesLeft, RecoveryPoint};
 
 use super::turn::{DeferredSend, TurnBuffer};
 use super::{PartitionOwner, PartitionTurn};
-use crate::messages::{CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply, Trim};
+use crate::messages::{CoordinatorMessage, LogTrim, MoveLogStart, Outgoing, PartitionMessage, Reply};
 
 /// The number of segments unlinked in one turn. Removing a large file is slow and delays the mailbox.
 const UNLINKED_AT_ONCE: usize = 4;
@@ -56,7 +56,7 @@ impl PartitionOwner {
         let expired = self.log.expired(retention, self.stable_end(), now.wall_ms)?;
         if expired.is_some() {
             let by_size =
-                self.log.expired(&Retention { age_ms: None, ..*retention }, self.stable_end(), now.wall_ms)?;
+                self.log.expired(&RetentionLimits { age_ms: None, ..*retention }, self.stable_end(), now.wall_ms)?;
             self.expiry = Some(if by_size >= expired { "retention.bytes" } else { "retention.ms" });
         }
         let Some(end) = expired.filter(|end| *end == self.log.next_offset()) else {
@@ -123,7 +123,7 @@ impl PartitionOwner {
         }
         self.moving = self.moving.max(Some(log_start));
         let outgoing = if drops {
-            let trim = Trim { log_start, snapshot: self.engine.snapshot(), at: self.engine.log_end(), to };
+            let trim = LogTrim { log_start, snapshot: self.engine.snapshot(), at: self.engine.log_end(), to };
             Outgoing::Partition(self.part, PartitionMessage::Trim(Box::new(trim)))
         } else {
             // With relaxed durability the flush queue runs ahead of the disk. This turn's batches are above the start.
@@ -147,13 +147,13 @@ impl PartitionOwner {
     pub(super) fn store_point(&self, buffer: &mut TurnBuffer) {
         let log_start = self.engine.log_start();
         let at = self.engine.log_end();
-        let trim = Box::new(Trim { log_start, snapshot: self.engine.snapshot(), at, to: None });
+        let trim = Box::new(LogTrim { log_start, snapshot: self.engine.snapshot(), at, to: None });
         buffer.deferred.push(DeferredSend::until_synced(Outgoing::Partition(self.part, PartitionMessage::Trim(trim))));
     }
 
     /// Writes the snapshot, and asks for the new start to be stored.
-    pub(super) fn trim(&mut self, trim: Trim, turn: &mut PartitionTurn) -> Result<(), StoreError> {
-        let Trim { log_start, snapshot, at, to } = trim;
+    pub(super) fn trim(&mut self, trim: LogTrim, turn: &mut PartitionTurn) -> Result<(), StoreError> {
+        let LogTrim { log_start, snapshot, at, to } = trim;
         // An older snapshot must not become the recovery point after this one.
         self.next_point = None;
         self.flush_for_point()?;

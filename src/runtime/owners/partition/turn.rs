@@ -2,8 +2,8 @@
 //!
 //! A transaction reaches a partition in four messages:
 //!
-//! 1. `Grant` allows its producer to write here.
-//! 2. `Append` carries a batch, which `admit` accepts only under an open grant. Without a grant the reply is
+//! 1. `WriteGrant` allows its producer to write here.
+//! 2. `AppendRequest` carries a batch, which `admit` accepts only under an open grant. Without a grant the reply is
 //!    `Unverified`, and the broker asks the coordinator, which repeats the grant or chooses the error.
 //! 3. `Seal` closes the grant. `report_seal` notifies the coordinator when the transaction's batches are on disk. If they
 //!    are there already, the coordinator usually calls `try_seal` instead, which needs no turn.
@@ -15,23 +15,23 @@ use super::MemoryState;
 use smallvec::SmallVec;
 
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::{AssignedBatch, Header, marker};
+use oncelog_engine::batch::{AssignedBatch, BatchHeader, marker};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::{
-    Aborted, AdminMarker, Admission, AppendedMarker, Grant, MarkerRequest, MarkerStep, NotAdmitted,
+    AbortedTxn, AdminMarker, AdmittedBatch, AppendedMarker, MarkerRequest, MarkerStep, NotAdmitted, WriteGrant,
 };
 use oncelog_engine::{Now, Offset, Refusal, ReplyTo};
 use oncelog_store::StoreError;
-use oncelog_store::log::Appended;
+use oncelog_store::log::AppendResult;
 
 use super::producer_count::expiry_interval_ms;
-use super::published::{OldestOpen, Published};
+use super::published::{OldestOpen, PartitionView};
 use super::traffic::Counted;
 use super::{PartitionOwner, PartitionTurn, PendingFlush};
 use crate::events::Event;
 use crate::messages::{
-    Append, CoordinatorMessage, DecisionIds, Duplicate, MarkerStatus, Outgoing, PartitionMessage, Produced, Reply,
-    SealReport, SealState, Sealed,
+    AppendRequest, CoordinatorMessage, DecisionIds, DuplicateBatch, MarkerStatus, Outgoing, PartitionMessage,
+    ProducedBatch, Reply, SealReport, SealState, SealedPartition,
 };
 use crate::owners::group_commit::publish_flushed;
 use crate::owners::partition::LIGHT_BYTES;
@@ -47,7 +47,7 @@ type Few<T> = SmallVec<[T; 4]>;
 #[derive(Default)]
 pub(super) struct TurnBuffer {
     pub(super) batches: Vec<AssignedBatch>,
-    aborted: Vec<Aborted>,
+    aborted: Vec<AbortedTxn>,
     pub(super) deferred: Few<DeferredSend>,
     /// The replies to send if the write fails.
     pub(super) on_failure: Few<(ReplyTo, Reply)>,
@@ -60,12 +60,12 @@ pub(super) struct TurnBuffer {
     acknowledged_end: Offset,
     counted: Few<Counted>,
     /// The headers of the idempotent and transactional batches, with their assigned offsets.
-    sequenced: Few<Header>,
+    sequenced: Few<BatchHeader>,
 }
 
 /// A sealed grant that is reported after the turn's write.
 struct BufferedSeal {
-    seal: Sealed,
+    seal: SealedPartition,
     producer_id: i64,
     /// An offset above all batches of its transaction.
     end: Offset,
@@ -89,7 +89,7 @@ enum Until {
 
 /// Whether clients can see what a turn publishes. A cluster's startup confirms once, before it serves any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Phase {
+pub enum StartupPhase {
     Startup,
     Serving,
 }
@@ -150,7 +150,7 @@ impl PartitionOwner {
     pub(crate) fn turn_to_disk(
         &mut self,
         messages: Vec<PartitionMessage>,
-        phase: Phase,
+        phase: StartupPhase,
         now: Now,
     ) -> Result<PartitionTurn, StoreError> {
         let mut turn = self.turn(messages, now)?;
@@ -159,7 +159,7 @@ impl PartitionOwner {
         // The journal does not know a log that has not been served yet, so recovery will not truncate these markers.
         if let Some(flush) = turn.sync.take() {
             flush.job.run()?;
-            if phase == Phase::Serving {
+            if phase == StartupPhase::Serving {
                 self.settings.commits.confirm_sent()?;
             }
             publish_flushed(&self.shared, flush.view, &mut turn.at_once);
@@ -216,7 +216,8 @@ impl PartitionOwner {
                 let end = self.flushed_end_of(producer_id).unwrap_or(self.engine.log_end());
                 self.seal(producer_id, number);
                 let records = self.engine.open_records(producer_id, end);
-                let seal = Sealed { id, number, attempt, part: self.part, state: SealState::Requested, records };
+                let seal =
+                    SealedPartition { id, number, attempt, part: self.part, state: SealState::Requested, records };
                 buffer.seals.push(BufferedSeal { seal, producer_id, end });
             }
             PartitionMessage::Unseal { producer_id, number } => self.unseal(producer_id, number),
@@ -263,7 +264,7 @@ impl PartitionOwner {
         self.engine.is_transaction_below(producer_id, synced).then_some(synced)
     }
 
-    fn grant(&mut self, grant: Grant) {
+    fn grant(&mut self, grant: WriteGrant) {
         let producer_id = grant.producer.id;
         let number = grant.txn_no;
         self.engine.grant(grant);
@@ -283,7 +284,7 @@ impl PartitionOwner {
         self.engine.unseal(producer_id, number);
     }
 
-    fn admit(&mut self, append: Append, now: Now, buffer: &mut TurnBuffer) {
+    fn admit(&mut self, append: AppendRequest, now: Now, buffer: &mut TurnBuffer) {
         let within_limit = self.engine.check_limit(&append.header, self.max_producers());
         if within_limit.is_err() {
             self.settings.events.warnings().producer_limit_reached(self.part, append.header.producer_id, now);
@@ -302,16 +303,16 @@ impl PartitionOwner {
             self.engine.record_origin(&append.header, origin);
         }
         let (reply, until) = match admitted {
-            Ok(Admission::Append { base_offset, .. }) => {
+            Ok(AdmittedBatch::Append { base_offset, .. }) => {
                 buffer.batches.push(self.assigned(&append, base_offset, now));
                 buffer.counted.push(Counted::batch(&append.header, append.batch.len()));
                 if append.header.producer().is_some() {
-                    buffer.sequenced.push(Header { base_offset, ..append.header });
+                    buffer.sequenced.push(BatchHeader { base_offset, ..append.header });
                 }
                 let append_time_ms =
                     if append.timestamp_type == TimestampType::LogAppendTime { now.wall_ms } else { -1 };
                 let log_start = self.engine.log_start();
-                let produced = Reply::Produced(Produced { base_offset, append_time_ms, log_start });
+                let produced = Reply::Produced(ProducedBatch { base_offset, append_time_ms, log_start });
                 // What is only written to a cluster's cache does not even survive a kill.
                 let is_durable =
                     append.durable || append.header.is_transactional() || self.settings.config.cluster.is_enabled;
@@ -320,10 +321,10 @@ impl PartitionOwner {
                 }
                 (produced, if is_durable { Until::Synced } else { Until::Written })
             }
-            Ok(Admission::Duplicate { base_offset, .. }) => {
-                let produced = Produced { base_offset, append_time_ms: -1, log_start: self.engine.log_start() };
+            Ok(AdmittedBatch::Duplicate { base_offset, .. }) => {
+                let produced = ProducedBatch { base_offset, append_time_ms: -1, log_start: self.engine.log_start() };
                 let txn_no = self.engine.granted_txn(append.header.producer_id);
-                (Reply::Duplicate(Box::new(Duplicate { produced, txn_no })), Until::Synced)
+                (Reply::Duplicate(Box::new(DuplicateBatch { produced, txn_no })), Until::Synced)
             }
             Err(NotAdmitted::Refused(refusal)) => {
                 self.settings.events.count_refused_batch(refusal);
@@ -351,7 +352,7 @@ impl PartitionOwner {
     }
 
     /// Gives the batch its offset and leader epoch, and the broker's time if the topic uses LogAppendTime.
-    fn assigned(&self, append: &Append, base_offset: i64, now: Now) -> AssignedBatch {
+    fn assigned(&self, append: &AppendRequest, base_offset: i64, now: Now) -> AssignedBatch {
         let assigned = AssignedBatch::new(append.batch.clone(), base_offset, self.shared.leader_epoch);
         if append.timestamp_type == TimestampType::LogAppendTime { assigned.stamped(now.wall_ms) } else { assigned }
     }
@@ -368,7 +369,7 @@ impl PartitionOwner {
             MarkerStep::Write(written) => written,
             MarkerStep::AlreadyDone | MarkerStep::Fenced => return,
         };
-        let marker = marker::Marker {
+        let marker = marker::TxnMarker {
             producer: request.producer,
             outcome: request.outcome,
             coordinator_epoch: self.settings.incarnation,
@@ -382,7 +383,7 @@ impl PartitionOwner {
         let reply = match self.engine.apply_admin_marker(mark, now) {
             Ok(written) => {
                 let AdminMarker { producer, outcome, coordinator_epoch, .. } = *mark;
-                let marker = marker::Marker { producer, outcome, coordinator_epoch };
+                let marker = marker::TxnMarker { producer, outcome, coordinator_epoch };
                 self.buffer_marker(&marker, &written, now, buffer);
                 if written.closes.is_some() {
                     self.settings.events.emit(&Event::EndedByAdminMarker { producer, part: self.part });
@@ -402,7 +403,7 @@ impl PartitionOwner {
         buffer.deferred.push(DeferredSend::until_synced(Outgoing::Reply(to, reply)));
     }
 
-    fn buffer_marker(&self, marker: &marker::Marker, written: &AppendedMarker, now: Now, buffer: &mut TurnBuffer) {
+    fn buffer_marker(&self, marker: &marker::TxnMarker, written: &AppendedMarker, now: Now, buffer: &mut TurnBuffer) {
         let stamped = self.source.timestamp_type == TimestampType::LogAppendTime;
         let bytes = marker::write(marker, written.offset, self.shared.leader_epoch, now.wall_ms, stamped);
         buffer.batches.push(AssignedBatch::marker(&bytes));
@@ -442,7 +443,7 @@ impl PartitionOwner {
 /// The write, and the replies and reports that wait for it.
 impl PartitionOwner {
     /// Appends the buffered batches. On a full disk markers may use the reserve, because their decision is final.
-    fn write(&mut self, buffer: &TurnBuffer, now: Now) -> Result<Appended, StoreError> {
+    fn write(&mut self, buffer: &TurnBuffer, now: Now) -> Result<AppendResult, StoreError> {
         match self.log.append(&buffer.batches, now.wall_ms) {
             Err(StoreError::Full(_)) if !buffer.decision_ids.is_empty() && self.settings.space.spend_reserve()? => {
                 self.log.append(&buffer.batches, now.wall_ms)
@@ -452,7 +453,7 @@ impl PartitionOwner {
     }
 
     /// Records a successful write and prepares its flush.
-    fn after_write(&mut self, buffer: &mut TurnBuffer, appended: Appended, turn: &mut PartitionTurn) {
+    fn after_write(&mut self, buffer: &mut TurnBuffer, appended: AppendResult, turn: &mut PartitionTurn) {
         for aborted in std::mem::take(&mut buffer.aborted) {
             self.log.record_aborted(aborted);
         }
@@ -471,7 +472,8 @@ impl PartitionOwner {
         } else if let Some(job) = self.log.take_unsynced() {
             let is_small = appended.bytes <= self.source.disk.sizes().entry_bytes as u64 && !job.has_new_segment();
             let batches = is_small.then(|| std::mem::take(&mut buffer.batches));
-            let is_transactional = buffer.marker_end.is_some() || buffer.sequenced.iter().any(Header::is_transactional);
+            let is_transactional =
+                buffer.marker_end.is_some() || buffer.sequenced.iter().any(BatchHeader::is_transactional);
             let is_point =
                 |sent: &Outgoing| matches!(sent, Outgoing::Coordinator(CoordinatorMessage::RecoveryPoint(..)));
             let needs_rows = is_transactional || turn.at_once.iter().any(is_point);
@@ -498,7 +500,7 @@ impl PartitionOwner {
 
     /// Reports the seal as `Durable` once its records are on disk. If they are not yet, it first reports `Closed`, which
     /// is enough for an abort.
-    fn report_seal(&self, seal: Sealed, end: Offset, turn: &mut PartitionTurn) {
+    fn report_seal(&self, seal: SealedPartition, end: Offset, turn: &mut PartitionTurn) {
         if end <= self.shared.synced_end() {
             return turn.at_once.push(seal_report(seal, SealState::Durable(end)));
         }
@@ -520,22 +522,22 @@ impl PartitionOwner {
     }
 
     /// Returns the view of the log as it is in memory. It may be published once the log is on disk.
-    pub(super) fn view(&self) -> Published {
+    pub(super) fn view(&self) -> PartitionView {
         let log_end = self.engine.log_end();
         let last_stable = self.engine.first_unstable().unwrap_or(log_end).min(log_end);
         let oldest = self.engine.open_transactions().next();
         let oldest = oldest.map(|open| OldestOpen { producer: open.producer, started_wall_ms: open.started_wall_ms });
-        Published::open(self.engine.log_start(), log_end, last_stable, oldest).visible_in(&self.log.reader())
+        PartitionView::open(self.engine.log_start(), log_end, last_stable, oldest).visible_in(&self.log.reader())
     }
 }
 
-fn last_header(messages: &[PartitionMessage]) -> Option<&Header> {
+fn last_header(messages: &[PartitionMessage]) -> Option<&BatchHeader> {
     messages
         .iter()
         .rev()
         .find_map(|message| if let PartitionMessage::Append(append) = message { Some(&append.header) } else { None })
 }
 
-pub(super) fn seal_report(seal: Sealed, state: SealState) -> Outgoing {
-    Outgoing::Coordinator(CoordinatorMessage::Sealed(Sealed { state, ..seal }))
+pub(super) fn seal_report(seal: SealedPartition, state: SealState) -> Outgoing {
+    Outgoing::Coordinator(CoordinatorMessage::Sealed(SealedPartition { state, ..seal }))
 }

@@ -3,9 +3,9 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 
-use super::{MIN_RESERVED_BYTES, Reads, Reserved};
+use super::{MIN_RESERVED_BYTES, ReadLimits, ReservedMemory};
 
-fn now(future: impl Future<Output = Reserved>) -> Option<Reserved> {
+fn now(future: impl Future<Output = ReservedMemory>) -> Option<ReservedMemory> {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(reserved) => Some(reserved),
         Poll::Pending => None,
@@ -14,9 +14,9 @@ fn now(future: impl Future<Output = Reserved>) -> Option<Reserved> {
 
 #[test]
 fn a_reader_gets_half_of_the_free_memory_and_waits_for_the_minimum() {
-    let reads = Reads::of(8 * MIN_RESERVED_BYTES);
+    let reads = ReadLimits::of(8 * MIN_RESERVED_BYTES);
     let take = |wanted: usize| now(reads.reserve_exact(reads.fair_share(wanted * MIN_RESERVED_BYTES)));
-    let held: Vec<Reserved> = [3, 3, 3, 3].into_iter().map_while(take).collect();
+    let held: Vec<ReservedMemory> = [3, 3, 3, 3].into_iter().map_while(take).collect();
     let got: Vec<usize> = held.iter().map(|reserved| reserved.bytes() / MIN_RESERVED_BYTES).collect();
     assert_eq!(got, [3, 2, 1, 1], "half of what is there, and the least");
     assert!(take(1).is_none(), "next to nothing is left");
@@ -32,7 +32,7 @@ fn a_reader_gets_half_of_the_free_memory_and_waits_for_the_minimum() {
 
 #[test]
 fn memory_is_released_with_the_last_slice() {
-    let reads = Reads::of(1000);
+    let reads = ReadLimits::of(1000);
     let mut reserved = now(reads.reserve_exact(600)).unwrap();
     let bytes = reserved.bind(Bytes::from(vec![0; 100]));
     let slice = bytes.slice(10..20);
@@ -46,7 +46,7 @@ fn memory_is_released_with_the_last_slice() {
 
 #[test]
 fn a_reservation_grows_if_memory_is_free() {
-    let reads = Reads::of(1000);
+    let reads = ReadLimits::of(1000);
     let mut reserved = now(reads.reserve_exact(600)).unwrap();
     assert!(reserved.grow_to(1000));
     assert!(!reserved.grow_to(1001));
@@ -56,7 +56,7 @@ fn a_reservation_grows_if_memory_is_free() {
 
 #[test]
 fn readers_that_wait_for_downloads_leave_half_of_the_memory_to_the_others() {
-    let reads = Reads::of(16 * MIN_RESERVED_BYTES).with_downloads(0);
+    let reads = ReadLimits::of(16 * MIN_RESERVED_BYTES).with_downloads(0);
     let take = || {
         let mut reserved = now(reads.reserve_exact(reads.fair_share(usize::MAX)))?;
         reads.try_cold_turn(&mut reserved).map(|turn| (reserved, turn))

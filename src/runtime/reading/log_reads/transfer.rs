@@ -13,10 +13,12 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use oncelog_engine::{Offset, Refusal};
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::ReadAt;
-use oncelog_store::log::{Delivery, Extent, LogRead, LogReader, ReadMode, ReadOutcome, Selection, SkippedBytes};
+use oncelog_store::log::{
+    BatchDelivery, BatchSelection, LogRead, LogReader, ReadMode, ReadOutcome, SegmentExtent, SkippedBytes,
+};
 
-use super::{ColdTurn, Portion, ReadRange, Reserved, portion};
-use crate::owners::partition::readable::Readable;
+use super::{ColdTurn, ReadPortion, ReadRange, ReservedMemory, portion};
+use crate::owners::partition::readable::ReadableLog;
 use crate::reading::FetchReader;
 
 /// Bytes that are copied at a time where the kernel cannot send them. Each transfer counts as this much memory.
@@ -24,25 +26,25 @@ const CHUNK_BYTES: usize = 128 << 10;
 
 /// Batches in memory or in their file.
 #[derive(Debug)]
-pub enum Selected {
+pub enum SelectedBatches {
     /// The result of [`FetchReader::read`].
-    Read(Portion),
+    Read(ReadPortion),
     /// Whole batches, and the offset after the last of them.
-    File(Transfer, Offset),
+    File(FileTransfer, Offset),
     /// The batches may have to be downloaded, which takes a [`ColdTurn`].
     Cold,
 }
 
 /// Whole batches in an open file, and how far they are sent.
-pub struct Transfer {
+pub struct FileTransfer {
     /// Absent only while the transfer is dropped.
     source: Option<Arc<TransferSource>>,
     sent: usize,
 }
 
 struct TransferSource {
-    extent: Extent,
-    readable: Readable,
+    extent: SegmentExtent,
+    readable: ReadableLog,
     from: Offset,
     threads: Arc<Semaphore>,
     _permit: Option<OwnedSemaphorePermit>,
@@ -58,7 +60,7 @@ pub struct ReadAhead {
 }
 
 impl ReadAhead {
-    pub fn add(&mut self, sent: &Transfer) {
+    pub fn add(&mut self, sent: &FileTransfer) {
         if let Some(source) = &sent.source
             && let Some(read) = source.extent.unverified_next()
         {
@@ -81,14 +83,14 @@ impl ReadAhead {
 
 /// What a Fetch wants of a log, besides its range.
 #[derive(Debug, Clone)]
-pub struct Selector {
-    pub delivery: Delivery,
+pub struct BatchSelector {
+    pub delivery: BatchDelivery,
     /// Present if the topic hides aborted batches.
     pub skipped: Option<Arc<SkippedBytes>>,
 }
 
-impl Selector {
-    fn select(&self, reader: &LogReader, request: &LogRead) -> Result<Selection, StoreError> {
+impl BatchSelector {
+    fn select(&self, reader: &LogReader, request: &LogRead) -> Result<BatchSelection, StoreError> {
         match &self.skipped {
             None => reader.select_for(self.delivery, request),
             Some(skipped) => reader.select_committed(self.delivery, request, skipped),
@@ -101,42 +103,42 @@ impl FetchReader {
     /// using only a small part of `reserved`.
     pub async fn select(
         &self,
-        readable: &Readable,
+        readable: &ReadableLog,
         range: ReadRange,
-        mut selector: Selector,
-        reserved: &mut Reserved,
+        mut selector: BatchSelector,
+        reserved: &mut ReservedMemory,
         turn: Option<&ColdTurn>,
-    ) -> Result<Selected, Refusal> {
+    ) -> Result<SelectedBatches, Refusal> {
         let permit = Arc::clone(&self.reads.transfers).try_acquire_owned();
         if permit.is_err() {
-            selector.delivery = Delivery::InMemory;
+            selector.delivery = BatchDelivery::InMemory;
         }
         let from = range.from;
         let at = ReadAt::batch(from);
         let cached = selector.select(&readable.reader()?, &range.request(ReadMode::NoWait));
         let mut selection = self.checked(readable, at, cached).await?;
-        if matches!(selection, Selection::Read(ReadOutcome::WouldBlock)) {
+        if matches!(selection, BatchSelection::Read(ReadOutcome::WouldBlock)) {
             if self.reads.cold.is_some() && turn.is_none() {
-                return Ok(Selected::Cold);
+                return Ok(SelectedBatches::Cold);
             }
             let select = move |reader: &LogReader| selector.select(reader, &range.request(ReadMode::Block));
             selection = self.blocking(readable, at, select).await?;
         }
         let extent = match selection {
-            Selection::Read(outcome) => return portion(readable, range, outcome).map(Selected::Read),
-            Selection::Extent(_) if readable.starts_after(from) => return Err(Refusal::OffsetOutOfRange),
-            Selection::Extent(extent) => extent,
+            BatchSelection::Read(outcome) => return portion(readable, range, outcome).map(SelectedBatches::Read),
+            BatchSelection::Extent(_) if readable.starts_after(from) => return Err(Refusal::OffsetOutOfRange),
+            BatchSelection::Extent(extent) => extent,
         };
         let next_offset = extent.next_offset;
         let threads = Arc::clone(&self.reads.sending);
         let memory = reserved.split(CHUNK_BYTES);
         let source =
             TransferSource { extent, readable: readable.clone(), from, threads, _permit: permit.ok(), _memory: memory };
-        Ok(Selected::File(Transfer { source: Some(Arc::new(source)), sent: 0 }, next_offset))
+        Ok(SelectedBatches::File(FileTransfer { source: Some(Arc::new(source)), sent: 0 }, next_offset))
     }
 }
 
-impl Transfer {
+impl FileTransfer {
     /// Bytes that are not sent yet.
     pub fn remaining(&self) -> usize {
         self.source.as_ref().map_or(0, |source| source.extent.bytes.saturating_sub(self.sent))
@@ -154,7 +156,7 @@ impl Transfer {
     /// Nothing was sent. Copying the bytes instead shows whether the socket, the file or its file system is the cause.
     pub async fn send(&mut self, socket: impl AsRef<TcpStream> + Send + 'static) -> io::Result<()> {
         let before = self.sent;
-        let send = move |extent: &Extent| {
+        let send = move |extent: &SegmentExtent| {
             let socket = socket.as_ref();
             let mut sent = before;
             while sent < extent.bytes {
@@ -178,7 +180,7 @@ impl Transfer {
     /// The file cannot be read. The partition's records are from then on read before they are promised to a client.
     pub async fn chunk(&mut self) -> io::Result<Bytes> {
         let sent = self.sent;
-        let read = move |extent: &Extent, mode| extent.read(sent, CHUNK_BYTES, mode).map_err(io::Error::other);
+        let read = move |extent: &SegmentExtent, mode| extent.read(sent, CHUNK_BYTES, mode).map_err(io::Error::other);
         let mut bytes = read(&self.source()?.extent, ReadMode::NoWait)?;
         if bytes.is_empty() {
             drop(bytes);
@@ -196,7 +198,7 @@ impl Transfer {
 
     async fn blocking<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Extent) -> io::Result<T> + Send + 'static,
+        work: impl FnOnce(&SegmentExtent) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let source = Arc::clone(self.source()?);
         let permit = Arc::clone(&source.threads).acquire_owned().await;
@@ -209,7 +211,7 @@ impl Transfer {
     }
 }
 
-impl Drop for Transfer {
+impl Drop for FileTransfer {
     /// Closing the last descriptor of a deleted file frees its blocks, which waits for the device.
     fn drop(&mut self) {
         if self.is_deleted()
@@ -221,7 +223,7 @@ impl Drop for Transfer {
     }
 }
 
-impl fmt::Debug for Transfer {
+impl fmt::Debug for FileTransfer {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Transfer").field("remaining", &self.remaining()).finish_non_exhaustive()
     }

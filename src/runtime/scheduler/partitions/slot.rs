@@ -9,19 +9,19 @@ use oncelog_engine::Now;
 
 use crate::messages::PartitionMessage;
 use crate::owners::partition::LIGHT_BYTES;
-use crate::owners::partition::lifecycle::Lifecycle;
+use crate::owners::partition::lifecycle::PartitionLifecycle;
 use crate::owners::partition::published::SharedPartition;
 
 /// A partition and its mailbox.
-pub struct Slot {
+pub struct PartitionSlot {
     pub shared: Arc<SharedPartition>,
     /// The directory, which a recreated topic reuses. It is in lower case, because the volume may ignore case.
     pub(super) dir: OsString,
     pub(super) mailbox: Mutex<Mailbox>,
-    pub(super) lifecycle: Mutex<Lifecycle>,
+    pub(super) lifecycle: Mutex<PartitionLifecycle>,
 }
 
-impl Slot {
+impl PartitionSlot {
     pub(super) fn take_messages(&self) -> Vec<PartitionMessage> {
         let mut mailbox = self.mailbox.lock();
         mailbox.is_in_turn = true;
@@ -108,7 +108,7 @@ pub(super) struct Mailbox {
 pub(super) enum Scheduled {
     #[default]
     No,
-    /// The turn waits in [`Pool::Files`](super::Pool::Files), and the sender of any other message takes it over.
+    /// The turn waits in [`ThreadPool::Files`](super::ThreadPool::Files), and the sender of any other message takes it over.
     Background,
     Yes,
 }

@@ -8,18 +8,18 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use parking_lot::Mutex;
 
-use super::Rounds;
+use super::RoundQueue;
 
 /// Lets a connection choose where it is polled. It begins on its own task.
 #[derive(Debug, Default)]
-pub struct Placement {
+pub struct ConnectionPlacement {
     wants_round: AtomicBool,
     /// Whether a round is running the current poll.
     is_in_round: AtomicBool,
     is_banned: AtomicBool,
 }
 
-impl Placement {
+impl ConnectionPlacement {
     /// The next polls may be in rounds, so they must be short.
     pub fn join_rounds(&self) {
         self.wants_round.store(!self.is_banned.load(Ordering::Relaxed), Ordering::Relaxed);
@@ -52,8 +52,8 @@ impl Placement {
 type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 pub(super) struct Member {
-    rounds: Arc<Rounds>,
-    placement: Arc<Placement>,
+    rounds: Arc<RoundQueue>,
+    placement: Arc<ConnectionPlacement>,
     /// `None` once it is complete or canceled.
     work: Mutex<Option<Work>>,
     state: Mutex<State>,
@@ -86,9 +86,9 @@ impl Drop for Membership {
     }
 }
 
-impl Rounds {
+impl RoundQueue {
     /// Runs `work` to its end, in the places that it chooses through `placement`.
-    pub async fn serve(self: Arc<Self>, placement: Arc<Placement>, work: Work) {
+    pub async fn serve(self: Arc<Self>, placement: Arc<ConnectionPlacement>, work: Work) {
         let state = Mutex::new(State { schedule: Schedule::DueOnTask, task: Waker::noop().clone() });
         let membership = Membership(Arc::new(Member { rounds: self, placement, work: Mutex::new(Some(work)), state }));
         poll_fn(|context| {

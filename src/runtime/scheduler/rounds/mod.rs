@@ -35,12 +35,12 @@ use tokio::runtime::{Handle, Runtime};
 use oncelog_clock::Clock;
 
 use crate::scheduler::gathering::{CommitWaiters, Counts};
-use crate::scheduler::inbox::Inbox;
-use crate::scheduler::partitions::Slot;
+use crate::scheduler::inbox::CoordinatorInbox;
+use crate::scheduler::partitions::PartitionSlot;
 use crate::scheduler::router::Router;
 use crate::waiting::progress::Progress;
+pub use member::ConnectionPlacement;
 use member::Member;
-pub use member::Placement;
 use offload::{LoadWatch, Reading};
 
 /// A round takes at most this many connections, and twice as many partitions.
@@ -51,7 +51,7 @@ const STALL_MS: i64 = 50;
 
 /// The work that waits for the next round.
 #[derive(Default)]
-pub struct Rounds {
+pub struct RoundQueue {
     pub commit_waiters: CommitWaiters,
     queue: Mutex<Queue>,
     runtimes: OnceLock<Runtimes>,
@@ -73,7 +73,7 @@ struct Runtimes {
 #[derive(Default)]
 struct Queue {
     connections: Vec<Arc<Member>>,
-    partitions: Vec<Arc<Slot>>,
+    partitions: Vec<Arc<PartitionSlot>>,
     /// The highest urgency among the partitions, if there is any.
     partitions_due: Option<Urgency>,
     coordinator_due: Option<Urgency>,
@@ -116,7 +116,7 @@ impl Queue {
     }
 
     /// Moves the partitions into an empty list, if their turns are to run now.
-    fn take_partitions(&mut self, into: &mut Vec<Arc<Slot>>) {
+    fn take_partitions(&mut self, into: &mut Vec<Arc<PartitionSlot>>) {
         if self.may_run(self.partitions_due) {
             self.partitions_due = None;
             std::mem::swap(into, &mut self.partitions);
@@ -136,8 +136,8 @@ impl Queue {
 }
 
 /// Queueing. If a method returns false, the caller passes the work to another thread.
-impl Rounds {
-    pub(crate) fn offer_partition(&self, slot: &Arc<Slot>, urgency: Urgency) -> bool {
+impl RoundQueue {
+    pub(crate) fn offer_partition(&self, slot: &Arc<PartitionSlot>, urgency: Urgency) -> bool {
         self.offer(|queue| {
             queue.partitions_due = queue.partitions_due.max(Some(urgency));
             push_below(&mut queue.partitions, slot, 2 * MAX_CONNECTIONS)
@@ -205,7 +205,7 @@ fn push_below<T>(list: &mut Vec<Arc<T>>, item: &Arc<T>, limit: usize) -> bool {
 }
 
 /// The thread.
-impl Rounds {
+impl RoundQueue {
     /// Accepts work from now on. `runtime` must be passed to [`run`] next.
     pub fn open(&self, runtime: &Runtime, workers: Handle) {
         self.runtimes.get_or_init(|| Runtimes { own: runtime.handle().clone(), workers });
@@ -225,12 +225,12 @@ impl Rounds {
     }
 
     /// Whether every small request that has been read has had its turns.
-    pub(crate) fn is_idle(&self, coordinator: &Inbox) -> bool {
+    pub(crate) fn is_idle(&self, coordinator: &CoordinatorInbox) -> bool {
         let is_coordinator_done = !self.is_offloaded.load(Ordering::Relaxed) || coordinator.is_idle();
         is_coordinator_done && !matches!(self.queue.lock().thread, Thread::Awake)
     }
 
-    /// Keeps the thread asleep, if it is. The caller must then call [`Runner::stand_in`].
+    /// Keeps the thread asleep, if it is. The caller must then call [`RoundRunner::stand_in`].
     pub(crate) fn replace_thread(&self) -> bool {
         let mut queue = self.queue.lock();
         queue.thread = match std::mem::take(&mut queue.thread) {
@@ -269,13 +269,13 @@ pub fn set_offloaded(router: &Router, is_offloaded: bool) {
     router.metrics().set_rounds_offloaded(is_offloaded);
 }
 
-/// Runs rounds until [`Rounds::close`]. Given the CPU time of the calling thread, it offloads that thread while it is busy.
+/// Runs rounds until [`RoundQueue::close`]. Given the CPU time of the calling thread, it offloads that thread while it is busy.
 pub fn run(runtime: &Runtime, router: Arc<Router>, clock: Clock, thread_cpu: Option<fn() -> Duration>) {
     let rounds = Arc::clone(&router.rounds);
     // This is a task, because waking the future of `block_on` takes a system call even on its own thread. It has no
     // budget, which would run out in the middle of a round.
     let task = runtime.spawn(tokio::task::coop::unconstrained(async move {
-        let mut runner = Runner::new(&router, &clock);
+        let mut runner = RoundRunner::new(&router, &clock);
         let mut watch = LoadWatch::default();
         while poll_fn(|context| router.rounds.poll_work(context)).await {
             runner.round();
@@ -299,19 +299,19 @@ pub fn run(runtime: &Runtime, router: Arc<Router>, clock: Clock, thread_cpu: Opt
 }
 
 /// Runs rounds on one thread. Its lists are empty between steps, and are swapped with those of the queue.
-pub struct Runner<'a> {
+pub struct RoundRunner<'a> {
     router: &'a Router,
     clock: &'a Clock,
     connections: Vec<Arc<Member>>,
-    partitions: Vec<Arc<Slot>>,
+    partitions: Vec<Arc<PartitionSlot>>,
 }
 
-impl<'a> Runner<'a> {
+impl<'a> RoundRunner<'a> {
     pub fn new(router: &'a Router, clock: &'a Clock) -> Self {
         Self { router, clock, connections: Vec::new(), partitions: Vec::new() }
     }
 
-    /// Runs one round after [`Rounds::replace_thread`], and leaves all further work to that thread.
+    /// Runs one round after [`RoundQueue::replace_thread`], and leaves all further work to that thread.
     pub(crate) fn stand_in(&mut self) {
         self.round();
         let mut queue = self.router.rounds.queue.lock();
@@ -324,7 +324,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Only the rounds' thread may call this, or the one that has [replaced](Rounds::replace_thread) it.
+    /// Only the rounds' thread may call this, or the one that has [replaced](RoundQueue::replace_thread) it.
     pub(crate) fn round(&mut self) {
         let _context = self.router.rounds.runtimes.get().map(|runtimes| runtimes.workers.enter());
         self.poll_connections();

@@ -31,9 +31,9 @@ struct Connection {
 
 impl Connection {
     /// Returns a connection whose last request was light.
-    fn placed(rounds: &Arc<Rounds>) -> Self {
+    fn placed(rounds: &Arc<RoundQueue>) -> Self {
         let (requests, mut incoming) = unbounded_channel();
-        let (placement, handled) = (Arc::new(Placement::default()), Arc::new(Mutex::new(Vec::new())));
+        let (placement, handled) = (Arc::new(ConnectionPlacement::default()), Arc::new(Mutex::new(Vec::new())));
         let (own, log) = (Arc::clone(&placement), Arc::clone(&handled));
         let work = async move {
             own.join_rounds();
@@ -60,13 +60,13 @@ impl Connection {
     }
 }
 
-fn open() -> Arc<Rounds> {
-    let rounds = Arc::new(Rounds::default());
+fn open() -> Arc<RoundQueue> {
+    let rounds = Arc::new(RoundQueue::default());
     rounds.queue.lock().thread = Thread::Awake;
     rounds
 }
 
-fn poll_connections(rounds: &Rounds) {
+fn poll_connections(rounds: &RoundQueue) {
     let due = std::mem::take(&mut rounds.queue.lock().connections);
     due.iter().for_each(Member::poll_in_round);
 }
@@ -102,7 +102,7 @@ fn offloaded_rounds_take_neither_connections_nor_the_coordinator() {
 #[test]
 fn a_placement_that_avoids_rounds_cannot_join_them_again() {
     let (rounds, placement, (send, receive)) =
-        (open(), Arc::new(Placement::default()), tokio::sync::oneshot::channel());
+        (open(), Arc::new(ConnectionPlacement::default()), tokio::sync::oneshot::channel());
     placement.avoid_rounds();
     placement.join_rounds();
     let mut task = pin!(Arc::clone(&rounds).serve(placement, Box::pin(async { receive.await.unwrap() })));

@@ -1,7 +1,7 @@
 //! Compaction of a log's files.
 //!
-//! A [`Pass`] runs on any thread. It reads sealed segments and writes their replacement beside them. Only the log's
-//! owner changes the log, by applying each [`Change`] that the pass hands out (`swap.rs`).
+//! A [`CompactionPass`] runs on any thread. It reads sealed segments and writes their replacement beside them. Only the log's
+//! owner changes the log, by applying each [`CompactionChange`] that the pass hands out (`swap.rs`).
 //!
 //! A rewritten segment keeps the name of the first segment that it replaces, and the last batch of the last one. Each
 //! segment therefore still ends where the next begins, and a missing or truncated file is detected as in any other log.
@@ -17,13 +17,13 @@ mod swap;
 use std::path::Path;
 use std::sync::Arc;
 
-pub use pass::{Pass, PassLimits, Step};
-pub use swap::{Change, SwapSizes, is_swap_file};
+pub use pass::{CompactionPass, CompactionStep, PassLimits};
+pub use swap::{CompactionChange, SwapSizes, is_swap_file};
 pub(super) use swap::{SwapGate, SwapRemains};
 
 use oncelog_engine::Offset;
 use oncelog_engine::batch::HEADER_BYTES;
-use oncelog_engine::compaction::{Compaction, Need, Progress, SegmentTimes};
+use oncelog_engine::compaction::{CompactionConfig, CompactionNeed, CompactionProgress, SegmentTimes};
 
 use super::directory::read_text;
 use super::retention::{list_segments, modified_ms};
@@ -36,20 +36,25 @@ pub use crate::names::PROGRESS_FILE;
 
 /// Reads a log's progress. If the file is missing, invalid or ahead of the segments, compaction starts over. Unless it is
 /// missing, any sealed segment may then have gaps.
-pub(super) fn read_progress(location: &LogDir, active_base: Offset) -> Result<Progress, StoreError> {
+pub(super) fn read_progress(location: &LogDir, active_base: Offset) -> Result<CompactionProgress, StoreError> {
     let path = location.dir.join(PROGRESS_FILE);
     if !location.disk.exists(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))? {
-        return Ok(Progress::default());
+        return Ok(CompactionProgress::default());
     }
-    let stored = Progress::from_text(&read_text(&*location.disk, &path)?);
-    let unknown = Progress { gaps_end: active_base, ..Progress::default() };
+    let stored = CompactionProgress::from_text(&read_text(&*location.disk, &path)?);
+    let unknown = CompactionProgress { gaps_end: active_base, ..CompactionProgress::default() };
     Ok(stored.filter(|stored| stored.gaps_end.max(stored.clean_end) <= active_base).unwrap_or(unknown))
 }
 
 impl LogReader {
     /// Returns what compaction has to do, given that all transactions below `stable` are complete. It blocks.
-    pub fn compaction_need(&self, settings: &Compaction, stable: Offset, now_ms: i64) -> Result<Need, StoreError> {
-        self.steady(ReadMode::Block, Need::default, || {
+    pub fn compaction_need(
+        &self,
+        settings: &CompactionConfig,
+        stable: Offset,
+        now_ms: i64,
+    ) -> Result<CompactionNeed, StoreError> {
+        self.steady(ReadMode::Block, CompactionNeed::default, || {
             let segments = self.shared.segments();
             let progress = *self.shared.progress.lock();
             let spans = super::retention::spans(&segments, Offset::MAX);
@@ -59,11 +64,16 @@ impl LogReader {
 }
 
 /// Estimates [`LogReader::compaction_need`] for a log that is not open, as if no transaction were open in it.
-pub fn estimate_need(disk: &Arc<dyn Disk>, dir: &Path, settings: &Compaction, now_ms: i64) -> Result<Need, StoreError> {
+pub fn estimate_need(
+    disk: &Arc<dyn Disk>,
+    dir: &Path,
+    settings: &CompactionConfig,
+    now_ms: i64,
+) -> Result<CompactionNeed, StoreError> {
     let location = LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
     let spans = list_segments(&**disk, dir)?;
-    let Some(active) = spans.last() else { return Ok(Need::default()) };
-    let progress = if spans.len() > 1 { read_progress(&location, active.base)? } else { Progress::default() };
+    let Some(active) = spans.last() else { return Ok(CompactionNeed::default()) };
+    let progress = if spans.len() > 1 { read_progress(&location, active.base)? } else { CompactionProgress::default() };
     let indexes = Indexes::Found { aborted: false };
     let segments: Vec<_> =
         spans.iter().map(|span| Arc::new(Segment::new(&location, span.base, span.bytes, &indexes))).collect();

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::log::segments::{FileKind, MAX_SEGMENT_BYTES};
-use oncelog_engine::log::{Entry, GapEntry, SegmentStats};
+use oncelog_engine::log::{GapEntry, IndexEntry, SegmentStats};
 
 use super::swap::{CLEANED_KINDS, cleaned_path, remove_cleaned};
 use crate::StoreError;
@@ -64,7 +64,7 @@ impl Output {
 
     pub(super) fn append(&mut self, batch: &[u8]) -> Result<(), StoreError> {
         let fits = self.stats.bytes.saturating_add(as_u64(batch.len())) <= MAX_SEGMENT_BYTES;
-        let Some(header) = Header::read(batch).filter(|_| fits) else {
+        let Some(header) = BatchHeader::read(batch).filter(|_| fits) else {
             let path = path_text(&self.location.path(self.stats.base, FileKind::Log));
             return Err(StoreError::damaged(format!("{path}: the compacted segment would exceed 2 GiB")));
         };

@@ -3,9 +3,9 @@
 //! The records are numbered from the start of the log. A map keeps each key's latest number, and becomes a sorted run on
 //! disk whenever it is full. Merging the runs then brings the numbers of each key together.
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::thin::{KeyId, each_record};
-use oncelog_engine::compaction::{FilterError, KeyMap, Superseded};
+use oncelog_engine::compaction::{FilterError, KeyMap, SupersededRecords};
 use oncelog_engine::{Offset, SortedMap};
 
 use super::pass::PassLimits;
@@ -20,7 +20,7 @@ pub(super) struct Overflow {
     previous: Option<KeyEntry>,
     /// How many records are numbered.
     records: i64,
-    pub(super) superseded: Superseded,
+    pub(super) superseded: SupersededRecords,
     /// The number of each segment's first record, by its base offset.
     pub(super) firsts: SortedMap<Offset, i64>,
 }
@@ -30,12 +30,24 @@ impl Overflow {
     pub(super) fn new(runs: Runs, limits: &PassLimits) -> Self {
         let bit_bytes = limits.map_bytes / 4;
         let map = KeyMap::new(limits.map_bytes.saturating_sub(bit_bytes), limits.seed);
-        Self { map, runs, previous: None, records: 0, superseded: Superseded::new(bit_bytes), firsts: SortedMap::new() }
+        Self {
+            map,
+            runs,
+            previous: None,
+            records: 0,
+            superseded: SupersededRecords::new(bit_bytes),
+            firsts: SortedMap::new(),
+        }
     }
 
     /// Numbers the records of the current batch, and takes in their keys if it `counts`. Returns false, and takes in
     /// nothing, if no bits are left for them.
-    pub(super) fn add(&mut self, batches: &mut Batches, header: &Header, counts: bool) -> Result<bool, StoreError> {
+    pub(super) fn add(
+        &mut self,
+        batches: &mut Batches,
+        header: &BatchHeader,
+        counts: bool,
+    ) -> Result<bool, StoreError> {
         let first = *self.firsts.entry(batches.chain.segment.base).or_insert(self.records);
         let end = first.saturating_add(batches.records.end);
         if !self.superseded.holds(end) {

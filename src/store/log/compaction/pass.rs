@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::thin::each_record;
 use oncelog_engine::compaction::{
-    Compaction, Fate, FilterError, FilterRules, KeyMap, LastWrite, Place, Progress, RecordFilter, Superseded,
+    BatchContext, BatchFate, CompactionConfig, CompactionProgress, FilterError, FilterRules, KeyMap, LastWrite,
+    RecordFilter, SupersededRecords,
 };
 use oncelog_engine::log::segments::relative;
 use oncelog_engine::{Offset, SortedMap};
@@ -14,7 +15,7 @@ use super::output::Output;
 use super::overflow::Overflow;
 use super::runs::Runs;
 use super::source::{AbortedLookup, Batches};
-use super::swap::{Change, Replacement};
+use super::swap::{CompactionChange, Replacement};
 use crate::StoreError;
 use crate::disk::File;
 use crate::log::LogReader;
@@ -38,22 +39,22 @@ pub struct PassLimits {
 }
 
 #[derive(Debug)]
-pub enum Step {
+pub enum CompactionStep {
     /// The step has read this many bytes.
     Read(u64),
     /// The owner must apply this change before the next step. If it does not, the pass must be dropped, because it
     /// removes tombstones and markers only after the records that they refer to.
-    Change(Box<Change>),
+    Change(Box<CompactionChange>),
     Done,
 }
 
-pub struct Pass {
+pub struct CompactionPass {
     reader: LogReader,
-    settings: Compaction,
+    settings: CompactionConfig,
     limits: PassLimits,
     /// The log's segments when the pass began.
     segments: Arc<Vec<Arc<Segment>>>,
-    before: Progress,
+    before: CompactionProgress,
     /// The segment boundary below which the pass may work.
     end: Offset,
     /// The end of the last segment that is known to have gaps.
@@ -82,7 +83,7 @@ enum Phase {
     /// Holds the merge that is being read, if one is begun.
     Sifting(Option<Box<Merge>>),
     /// Holds a change for the next step, and the phase after it.
-    Changing(Box<Change>, Box<Phase>),
+    Changing(Box<CompactionChange>, Box<Phase>),
     Done,
 }
 
@@ -97,12 +98,12 @@ struct Merge {
     files: Vec<Arc<dyn File>>,
 }
 
-impl Pass {
+impl CompactionPass {
     /// Begins a pass up to the segment boundary `end`. Below it, all transactions must be complete, their markers and a
     /// recovery point must be durable, and `producers` must be current. `stable` is the last stable offset.
     pub fn new(
         reader: LogReader,
-        settings: Compaction,
+        settings: CompactionConfig,
         end: Offset,
         stable: Offset,
         producers: SortedMap<i64, LastWrite>,
@@ -113,7 +114,7 @@ impl Pass {
         let before = *reader.shared.progress.lock();
         let rules = FilterRules {
             map: KeyMap::new(limits.map_bytes, limits.seed),
-            superseded: Superseded::default(),
+            superseded: SupersededRecords::default(),
             map_end: end,
             clean_end: before.clean_end,
             stable,
@@ -145,7 +146,7 @@ impl Pass {
 
     /// Does the next piece of work. It only reads the log's own files, so an error of any kind leaves them intact. The
     /// pass must be dropped after one.
-    pub fn step(&mut self) -> Result<Step, StoreError> {
+    pub fn step(&mut self) -> Result<CompactionStep, StoreError> {
         if !self.reader.shared.location.disk.can_replace_open_files() {
             let why = "data_dir is on SMB, which cannot replace a segment safely: move it to a local disk or NFS";
             return Err(StoreError::Busy(why.to_owned()));
@@ -163,21 +164,21 @@ impl Pass {
                 Phase::Sifting(None) => self.begin_merge(),
                 Phase::Changing(change, next) => {
                     self.phase = *next;
-                    return Ok(Step::Change(change));
+                    return Ok(CompactionStep::Change(change));
                 }
-                Phase::Done => Step::Done,
+                Phase::Done => CompactionStep::Done,
             };
             match step {
-                Step::Read(bytes) => read = read.saturating_add(bytes),
-                Step::Change(change) => {
+                CompactionStep::Read(bytes) => read = read.saturating_add(bytes),
+                CompactionStep::Change(change) => {
                     let next = std::mem::replace(&mut self.phase, Phase::Done);
                     self.phase = Phase::Changing(change, Box::new(next));
                     break;
                 }
-                Step::Done => return Ok(Step::Done),
+                CompactionStep::Done => return Ok(CompactionStep::Done),
             }
         }
-        Ok(Step::Read(read))
+        Ok(CompactionStep::Read(read))
     }
 
     /// Whether retention has removed a segment that the pass has yet to finish. An error then does not mean damage.
@@ -211,7 +212,7 @@ impl Pass {
         }
     }
 
-    fn map_batch(&mut self) -> Result<Step, StoreError> {
+    fn map_batch(&mut self) -> Result<CompactionStep, StoreError> {
         let Some(mut batches) = self.take_batches()? else { return Ok(self.end_mapping(self.end)) };
         let header = batches.advance()?;
         let dirty_from = self.before.clean_end;
@@ -238,15 +239,15 @@ impl Pass {
         Ok(read_of(&header))
     }
 
-    fn begin_numbering(&mut self, Batches { chain, .. }: &Batches) -> Result<Step, StoreError> {
+    fn begin_numbering(&mut self, Batches { chain, .. }: &Batches) -> Result<CompactionStep, StoreError> {
         self.rules.map = KeyMap::new(0, self.limits.seed);
         let runs = Runs::create(&chain.segment.location, chain.segment.base, self.limits.low_free_bytes)?;
         self.at = self.first_segment();
         self.phase = Phase::Numbering(Box::new(Overflow::new(runs, &self.limits)));
-        Ok(Step::Read(0))
+        Ok(CompactionStep::Read(0))
     }
 
-    fn number_batch(&mut self, mut overflow: Box<Overflow>) -> Result<Step, StoreError> {
+    fn number_batch(&mut self, mut overflow: Box<Overflow>) -> Result<CompactionStep, StoreError> {
         let Some(mut batches) = self.take_batches()? else { return self.end_numbering(overflow, self.end) };
         let header = batches.advance()?;
         let counts = !header.is_control() && !self.aborted.holds(&self.reader, &header)?;
@@ -258,18 +259,18 @@ impl Pass {
         Ok(read_of(&header))
     }
 
-    fn end_numbering(&mut self, mut overflow: Box<Overflow>, reached: Offset) -> Result<Step, StoreError> {
+    fn end_numbering(&mut self, mut overflow: Box<Overflow>, reached: Offset) -> Result<CompactionStep, StoreError> {
         if Some(reached) <= self.full_at {
             return Ok(self.map_again());
         }
         overflow.close()?;
         self.rules.map_end = reached;
         self.phase = Phase::Merging(overflow);
-        Ok(Step::Read(0))
+        Ok(CompactionStep::Read(0))
     }
 
     /// On a full disk, a pass that covers fewer keys may still free some space.
-    fn without_runs(&mut self, error: StoreError) -> Result<Step, StoreError> {
+    fn without_runs(&mut self, error: StoreError) -> Result<CompactionStep, StoreError> {
         if matches!(error, StoreError::Full(_)) && self.full_at.is_some() && !self.has_mapped_again {
             Ok(self.map_again())
         } else {
@@ -278,29 +279,29 @@ impl Pass {
     }
 
     /// Goes back to the map, and this time as far as that reaches. The next pass continues from there.
-    fn map_again(&mut self) -> Step {
+    fn map_again(&mut self) -> CompactionStep {
         self.rules.map = KeyMap::new(self.limits.map_bytes, self.limits.seed);
         self.at = first_dirty(&self.segments, &self.before);
         self.phase = Phase::Mapping;
         self.has_mapped_again = true;
-        Step::Read(0)
+        CompactionStep::Read(0)
     }
 
-    fn merge(&mut self, mut overflow: Box<Overflow>) -> Result<Step, StoreError> {
+    fn merge(&mut self, mut overflow: Box<Overflow>) -> Result<CompactionStep, StoreError> {
         if let Some(bytes) = overflow.merge()? {
             self.phase = Phase::Merging(overflow);
-            return Ok(Step::Read(bytes));
+            return Ok(CompactionStep::Read(bytes));
         }
         self.rules.superseded = overflow.superseded;
         self.firsts = overflow.firsts;
         Ok(self.end_mapping(self.rules.map_end))
     }
 
-    fn end_mapping(&mut self, map_end: Offset) -> Step {
+    fn end_mapping(&mut self, map_end: Offset) -> CompactionStep {
         self.at = self.first_segment();
         self.rules.map_end = map_end;
         self.phase = Phase::Sifting(None);
-        Step::Read(0)
+        CompactionStep::Read(0)
     }
 
     /// Retention may have deleted the oldest segments meanwhile, and could do so during every attempt.
@@ -310,37 +311,38 @@ impl Pass {
     }
 
     /// Begins the next merge, or returns the pass's last change if there is none.
-    fn begin_merge(&mut self) -> Step {
+    fn begin_merge(&mut self) -> CompactionStep {
         if self.segment(self.at, self.rules.map_end).is_some() {
             let merge = Merge { first: self.at, filter: self.filter.clone(), output: None, files: Vec::new() };
             self.phase = Phase::Sifting(Some(Box::new(merge)));
-            return Step::Read(0);
+            return CompactionStep::Read(0);
         }
         let clean_end = self.rules.map_end.max(self.before.clean_end);
         let goal_end = self.end.saturating_add(self.filter.keeps_last.into());
-        let progress = Progress { clean_end, goal_end, horizon_ms: self.filter.horizon_ms, ..self.progress() };
-        Step::Change(Box::new(Change::new(&self.reader, progress, None)))
+        let progress =
+            CompactionProgress { clean_end, goal_end, horizon_ms: self.filter.horizon_ms, ..self.progress() };
+        CompactionStep::Change(Box::new(CompactionChange::new(&self.reader, progress, None)))
     }
 
     /// Returns the progress to store while the pass is under way. Its goal makes an interrupted pass start again.
-    fn progress(&self) -> Progress {
-        Progress { goal_end: self.end.max(self.before.goal_end), gaps_end: self.gaps_end, ..self.before }
+    fn progress(&self) -> CompactionProgress {
+        CompactionProgress { goal_end: self.end.max(self.before.goal_end), gaps_end: self.gaps_end, ..self.before }
     }
 
-    fn sift_batch(&mut self, mut merge: Box<Merge>) -> Result<Step, StoreError> {
-        let Some(mut batches) = self.take_batches()? else { return Ok(Step::Done) };
+    fn sift_batch(&mut self, mut merge: Box<Merge>) -> Result<CompactionStep, StoreError> {
+        let Some(mut batches) = self.take_batches()? else { return Ok(CompactionStep::Done) };
         let header = batches.advance()?;
         let merges = batches.is_done() && self.merges_next(&merge, &batches, &header)?;
         let is_aborted = self.aborted.holds(&self.reader, &header)?;
         let first_record =
             self.firsts.get(&batches.chain.segment.base).map(|first| first.saturating_add(batches.records.start));
-        let place = Place { is_aborted, ends_segment: batches.is_done() && !merges, first_record };
+        let place = BatchContext { is_aborted, ends_segment: batches.is_done() && !merges, first_record };
         let fate = self.filter.apply(batches.bytes()?, &header, place, &self.rules);
         let fate = fate.map_err(|error| batches.chain.segment.damaged(batches.pos, &error.to_string()))?;
         // A rewritten segment has no transaction index, because no aborted record is left below its end (T-554).
         let has_index_entry = is_aborted && header.is_control();
         match (&mut merge.output, fate) {
-            (None, Fate::Kept) if !merges && !has_index_entry => {}
+            (None, BatchFate::Kept) if !merges && !has_index_entry => {}
             (None, _) => {
                 let location = &batches.chain.segment.location;
                 let base = batches.chain.segment.base;
@@ -349,9 +351,9 @@ impl Pass {
                 self.phase = Phase::Sifting(Some(merge));
                 return Ok(read_of(&header));
             }
-            (Some(output), Fate::Kept) => output.append(batches.bytes()?)?,
-            (Some(output), Fate::Rewritten(bytes)) => output.append(&bytes)?,
-            (Some(_), Fate::Dropped) => {}
+            (Some(output), BatchFate::Kept) => output.append(batches.bytes()?)?,
+            (Some(output), BatchFate::Rewritten(bytes)) => output.append(&bytes)?,
+            (Some(_), BatchFate::Dropped) => {}
         }
         if batches.is_done() {
             merge.files.push(Arc::clone(&batches.chain.file));
@@ -366,7 +368,7 @@ impl Pass {
     }
 
     /// Whether the next segment joins the merge. `last` is the last batch of the current one.
-    fn merges_next(&self, merge: &Merge, batches: &Batches, last: &Header) -> Result<bool, StoreError> {
+    fn merges_next(&self, merge: &Merge, batches: &Batches, last: &BatchHeader) -> Result<bool, StoreError> {
         let next = self.segment(self.at.saturating_add(1), self.rules.map_end);
         let (Some(first), Some((next, end))) = (self.segments.get(merge.first), next) else { return Ok(false) };
         let so_far = merge.output.as_ref().map_or(batches.pos, Output::bytes);
@@ -381,21 +383,25 @@ impl Pass {
         Ok(next.written_ms(now_ms)?.saturating_sub(first.first_ms(now_ms)?) <= span_ms)
     }
 
-    fn end_merge(&mut self, merge: Merge, end: Offset) -> Result<Option<Step>, StoreError> {
+    fn end_merge(&mut self, merge: Merge, end: Offset) -> Result<Option<CompactionStep>, StoreError> {
         self.phase = Phase::Sifting(None);
         let Some(output) = merge.output else { return Ok(None) };
         let old = self.segments.get(merge.first..self.at).unwrap_or_default().to_vec();
         let replacement = Replacement { old, end, stats: output.finish()? };
         self.replaced = merge.files;
         self.gaps_end = self.gaps_end.max(end);
-        Ok(Some(Step::Change(Box::new(Change::new(&self.reader, self.progress(), Some(replacement))))))
+        Ok(Some(CompactionStep::Change(Box::new(CompactionChange::new(
+            &self.reader,
+            self.progress(),
+            Some(replacement),
+        )))))
     }
 }
 
-fn first_dirty(segments: &[Arc<Segment>], progress: &Progress) -> usize {
+fn first_dirty(segments: &[Arc<Segment>], progress: &CompactionProgress) -> usize {
     segments.partition_point(|segment| segment.base <= progress.clean_end).saturating_sub(1)
 }
 
-fn read_of(header: &Header) -> Step {
-    Step::Read(header.size().map_or(0, as_u64))
+fn read_of(header: &BatchHeader) -> CompactionStep {
+    CompactionStep::Read(header.size().map_or(0, as_u64))
 }

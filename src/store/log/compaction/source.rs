@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::batch::BatchHeader;
+use oncelog_engine::partition::AbortedTxn;
 
 use crate::StoreError;
 use crate::log::chain::{Chain, Next};
@@ -47,7 +47,7 @@ impl Batches {
     }
 
     /// Moves to the next batch and returns its header.
-    pub(super) fn advance(&mut self) -> Result<Header, StoreError> {
+    pub(super) fn advance(&mut self) -> Result<BatchHeader, StoreError> {
         self.pos = self.chain.pos;
         if let Next::Batch(header, size) = self.chain.next(&mut self.window)? {
             // The window then holds the very bytes that were verified. A second read could return others.
@@ -81,11 +81,11 @@ impl Batches {
 pub(super) struct AbortedLookup {
     offsets: std::ops::Range<Offset>,
     /// The transactions that touch `offsets`, sorted by producer and marker.
-    entries: Vec<Aborted>,
+    entries: Vec<AbortedTxn>,
 }
 
 impl AbortedLookup {
-    pub(super) fn holds(&mut self, reader: &LogReader, header: &Header) -> Result<bool, StoreError> {
+    pub(super) fn holds(&mut self, reader: &LogReader, header: &BatchHeader) -> Result<bool, StoreError> {
         let producer_id = header.producer_id;
         let offset = header.base_offset;
         if !header.is_transactional() {

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 
 use oncelog_engine::Offset;
-use oncelog_engine::compaction::Progress;
+use oncelog_engine::compaction::CompactionProgress;
 use oncelog_engine::log::SegmentStats;
 use oncelog_engine::log::segments::{FileKind, file_name};
 
@@ -30,7 +30,7 @@ use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remov
 use crate::log::window::{Walked, as_u64};
 use crate::log::{FileState, Log, LogReader, ReadMode};
 use crate::names::{CLEANED_SUFFIX, SWAP_SUFFIX};
-use crate::reclaim::Held;
+use crate::reclaim::HeldFile;
 
 /// The files that a pass writes for a segment.
 pub(super) const CLEANED_KINDS: [FileKind; 4] =
@@ -38,9 +38,9 @@ pub(super) const CLEANED_KINDS: [FileKind; 4] =
 const INDEX_KINDS: [FileKind; 3] = [FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::Gaps];
 
 /// What a pass asks the log's owner to store. Dropping it removes the files that it has not used.
-pub struct Change {
+pub struct CompactionChange {
     reader: LogReader,
-    progress: Progress,
+    progress: CompactionProgress,
     replacement: Option<Replacement>,
 }
 
@@ -51,8 +51,8 @@ pub(super) struct Replacement {
     pub(super) stats: SegmentStats,
 }
 
-impl Change {
-    pub(super) fn new(reader: &LogReader, progress: Progress, replacement: Option<Replacement>) -> Self {
+impl CompactionChange {
+    pub(super) fn new(reader: &LogReader, progress: CompactionProgress, replacement: Option<Replacement>) -> Self {
         Self { reader: reader.clone(), progress, replacement }
     }
 
@@ -72,7 +72,7 @@ pub struct SwapSizes {
     pub new_bytes: u64,
 }
 
-impl Drop for Change {
+impl Drop for CompactionChange {
     fn drop(&mut self) {
         if let Some(replacement) = &self.replacement {
             remove_cleaned(&self.reader.shared.location, replacement.stats.base);
@@ -80,7 +80,7 @@ impl Drop for Change {
     }
 }
 
-impl fmt::Debug for Change {
+impl fmt::Debug for CompactionChange {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let offsets = self.replacement.as_ref().map(|new| new.stats.base..new.end);
         formatter.debug_struct("Change").field("offsets", &offsets).finish_non_exhaustive()
@@ -155,7 +155,7 @@ impl LogReader {
 impl Log {
     /// Applies a change of a pass. Returns false, and does nothing, if the log was reopened or has lost one of the
     /// segments since the pass began. After an error other than `Broken` the log is intact, with or without the change.
-    pub fn apply(&mut self, change: &mut Change) -> Result<bool, StoreError> {
+    pub fn apply(&mut self, change: &mut CompactionChange) -> Result<bool, StoreError> {
         if !change.reader.is_same(&self.reader()) {
             return Ok(false);
         }
@@ -182,14 +182,19 @@ impl Log {
         Ok(true)
     }
 
-    fn store_progress(&mut self, progress: Progress) -> Result<(), StoreError> {
+    fn store_progress(&mut self, progress: CompactionProgress) -> Result<(), StoreError> {
         replace(&self.shared.location, PROGRESS_FILE, progress.to_text().as_bytes())?;
         *self.shared.progress.lock() = progress;
         Ok(())
     }
 
     /// Runs steps 1 and 2, and shows the new segment to readers.
-    fn swap(&mut self, new: &Replacement, members: Range<usize>, progress: Progress) -> Result<(), StoreError> {
+    fn swap(
+        &mut self,
+        new: &Replacement,
+        members: Range<usize>,
+        progress: CompactionProgress,
+    ) -> Result<(), StoreError> {
         let location = self.shared.location.clone();
         let base = new.stats.base;
         let disk = &*location.disk;
@@ -213,7 +218,7 @@ impl Log {
         }
         if progress == *self.shared.progress.lock() { location.sync_dir() } else { self.store_progress(progress) }?;
 
-        let replaced = Held::open(disk, &location.path(base, FileKind::Log));
+        let replaced = HeldFile::open(disk, &location.path(base, FileKind::Log));
         rename(FileKind::Log)?;
         let segment = Segment::new(&location, base, new.stats.bytes, &Indexes::Found { aborted: false });
         let segment = segment.of_layout(self.reader().layout());

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use oncelog_engine::compaction::Progress;
+use oncelog_engine::compaction::CompactionProgress;
 use oncelog_engine::log::epochs::partition_metadata;
 use oncelog_engine::log::segments::{FileKind, file_name, parse_file_name};
-use oncelog_engine::log::{Entry, GapEntry, LeaderEpochs};
-use oncelog_engine::partition::Partition;
+use oncelog_engine::log::{GapEntry, IndexEntry, LeaderEpochs};
+use oncelog_engine::partition::PartitionState;
 use oncelog_engine::{Now, Offset, TopicId};
 
 use super::files::{read_small, stored_progress};
@@ -29,7 +29,7 @@ pub(super) fn prepare_dir(location: &LogDir, topic: TopicId) -> Result<(), Store
 
 /// The state of a replay of the whole log.
 struct Replayed {
-    engine: Partition,
+    engine: PartitionState,
     epochs: LeaderEpochs,
     point: Option<RecoveryPoint>,
     /// The position that has the recovery point's offset, as a segment and a byte.
@@ -49,7 +49,7 @@ pub(super) fn rebuild(
     let first = bases.first().copied().unwrap_or(0);
     let active = bases.last().copied().unwrap_or(0);
     let listed_end = remove_invalid_snapshots(location)?.max(facts.point.map_or(0, |point| point.snapshot_at));
-    let engine = Partition::new(first, first);
+    let engine = PartitionState::new(first, first);
     let epochs = LeaderEpochs::default();
     let mut replayed = Replayed { engine, epochs, point: facts.point, synced_at: None };
     let mut indexes = TxnIndexCopies::default();
@@ -68,7 +68,11 @@ pub(super) fn rebuild(
         // Compaction starts over.
         match gaps_end.min(active) {
             0 => remove_if_there(&*location.disk, &location.dir.join(PROGRESS_FILE))?,
-            gaps_end => put_text(location, PROGRESS_FILE, &Progress { gaps_end, ..Progress::default() }.to_text())?,
+            gaps_end => put_text(
+                location,
+                PROGRESS_FILE,
+                &CompactionProgress { gaps_end, ..CompactionProgress::default() }.to_text(),
+            )?,
         }
     }
     for (base, kind) in list(location)?.iter().filter_map(|name| parse_file_name(name)) {
@@ -130,7 +134,7 @@ impl Replayed {
 fn remove_invalid_snapshots(location: &LogDir) -> Result<Offset, StoreError> {
     let mut newest = 0;
     for offset in snapshots(location)? {
-        match Partition::new(0, 0).restore(&read_snapshot(location, offset)?, Now::default()) {
+        match PartitionState::new(0, 0).restore(&read_snapshot(location, offset)?, Now::default()) {
             Ok(()) => newest = newest.max(offset),
             Err(_) => remove_if_there(&*location.disk, &location.path(offset, FileKind::Snapshot))?,
         }

@@ -2,15 +2,15 @@
 
 use std::io;
 
-use oncelog_engine::compaction::Progress;
+use oncelog_engine::compaction::CompactionProgress;
 use oncelog_engine::log::segments::{FileKind, parse_file_name};
-use oncelog_engine::log::{Entry, LeaderEpochs};
-use oncelog_engine::partition::{Aborted, Partition};
+use oncelog_engine::log::{IndexEntry, LeaderEpochs};
+use oncelog_engine::partition::{AbortedTxn, PartitionState};
 use oncelog_engine::{Now, Offset};
 
 use super::outcomes::Evidence;
 use super::pieces::{Piece, Pieces};
-use super::source::Source;
+use super::source::BackupSource;
 use super::survey::Layout;
 use crate::StoreError;
 use crate::disk::read_file;
@@ -21,12 +21,12 @@ use crate::log::replay::read_snapshot;
 use crate::log::segment::{LogDir, path_text};
 use crate::log::txn_indexes::read_counts;
 use crate::log::verify::GapList;
-use crate::log::{LogFacts, Tail};
+use crate::log::{CrashTail, LogFacts};
 use crate::names::{EPOCHS_FILE, PROGRESS_FILE};
 
 pub(super) struct Files {
     pub(super) layout: Layout,
-    progress: Option<Progress>,
+    progress: Option<CompactionProgress>,
     pub(super) evidence: Evidence,
 }
 
@@ -54,21 +54,21 @@ impl Files {
     }
 
     /// Opens the same log in a backup.
-    pub(super) fn source(&self, location: LogDir) -> Result<Source, StoreError> {
+    pub(super) fn source(&self, location: LogDir) -> Result<BackupSource, StoreError> {
         let starts = &self.layout.starts;
-        let tail = Tail::MayBeTorn;
+        let tail = CrashTail::MayBeTorn;
         let facts = LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, tail, starts };
         let Self { mut layout, progress, .. } = Self::read(location, &facts)?;
         // A backup's file of leader epochs is as old as the log's recovery point, which is unknown here.
         layout.epochs_end = layout.epochs.entries().last().map_or(0, |(_, start)| start.saturating_add(1));
         let is_compacted_alike = self.layout.bases.is_empty() || progress.is_some() && progress == self.progress;
-        Ok(Source::new(layout, is_compacted_alike))
+        Ok(BackupSource::new(layout, is_compacted_alike))
     }
 }
 
 /// Unlike the broker, this accepts progress that is ahead of the segments, because the last ones may be missing.
-pub(super) fn stored_progress(location: &LogDir) -> Result<Option<Progress>, StoreError> {
-    Ok(Progress::from_text(&read_text(&*location.disk, &location.dir.join(PROGRESS_FILE))?))
+pub(super) fn stored_progress(location: &LogDir) -> Result<Option<CompactionProgress>, StoreError> {
+    Ok(CompactionProgress::from_text(&read_text(&*location.disk, &location.dir.join(PROGRESS_FILE))?))
 }
 
 /// Finds the end of the last compacted segment when `compaction-checkpoint` does not tell. Nothing but compaction
@@ -107,7 +107,7 @@ fn compacted_end(layout: &Layout) -> Result<Offset, StoreError> {
 fn evidence(location: &LogDir, names: &[String], first: Offset, facts: &LogFacts<'_>) -> Result<Evidence, StoreError> {
     let mut found = Evidence { listed_end: facts.point.map_or(0, |point| point.snapshot_at), ..Evidence::default() };
     for offset in snapshots(location)? {
-        let mut state = Partition::new(0, 0);
+        let mut state = PartitionState::new(0, 0);
         if state.restore(&read_snapshot(location, offset)?, Now::default()).is_ok() {
             found.snapshots.insert(offset, state.open_transactions().map(|open| (open.producer.id, open)).collect());
         }
@@ -123,11 +123,11 @@ fn evidence(location: &LogDir, names: &[String], first: Offset, facts: &LogFacts
     let first = first.min(facts.log_start);
     for (base, counted) in counts.into_iter().filter(|(base, _)| *base >= first) {
         let bytes = read_small(location, base, FileKind::TransactionIndex)?.unwrap_or_default();
-        let length = usize::try_from(counted.entries).unwrap_or(usize::MAX).saturating_mul(Aborted::BYTES);
+        let length = usize::try_from(counted.entries).unwrap_or(usize::MAX).saturating_mul(AbortedTxn::BYTES);
         // Entries after the counted ones have no checksum, and may be a torn write.
         match bytes.get(..length).filter(|bytes| counted.sum.is_none_or(|sum| sum == crc32c::crc32c(bytes))) {
             Some(bytes) => {
-                let entries = bytes.chunks_exact(Aborted::BYTES).filter_map(Aborted::decode);
+                let entries = bytes.chunks_exact(AbortedTxn::BYTES).filter_map(AbortedTxn::decode);
                 found.aborted.extend(entries.map(|entry| ((entry.producer_id, entry.last_offset), entry)));
             }
             None => found.listed_end = found.listed_end.min(base),

@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
-use oncelog_engine::batch::marker::{self, MARKER_BYTES, Marker};
+use oncelog_engine::batch::marker::{self, MARKER_BYTES, TxnMarker};
 use oncelog_engine::batch::remains::{FRONT_BYTES, front, gap, marker_by_checksum, unflip};
 use oncelog_engine::batch::thin::header_only;
-use oncelog_engine::batch::{HEADER_BYTES, Header, LENGTH_PREFIX_BYTES};
-use oncelog_engine::log::scan::{Expected, Tail};
+use oncelog_engine::batch::{BatchHeader, HEADER_BYTES, LENGTH_PREFIX_BYTES};
+use oncelog_engine::log::scan::{CrashTail, ExpectedBatch};
 use oncelog_engine::log::segments::FileKind;
 use oncelog_engine::{Offset, Outcome, Producer, SortedMap};
 
@@ -14,9 +14,9 @@ use super::files::Files;
 use super::outcomes::Outcomes;
 use super::pieces::{MAX_BATCH_BYTES, Stored, outcome_of, read, window, with_front};
 use super::rewrite::{Edit, Part};
-use super::source::{Offer, Source};
+use super::source::{BackupSource, Offer};
 use super::survey::{Found, Hole, Survey};
-use super::{LogPlan, LogState, Losses, Mend, MendKind};
+use super::{LogPlan, LogState, LossPolicy, MendKind, RepairStep};
 use crate::StoreError;
 use crate::log::recover::next_valid_batch;
 use crate::log::tail::is_unfinished;
@@ -42,13 +42,13 @@ struct Loss {
 struct Planner<'a> {
     files: &'a Files,
     state: &'a LogState<'a>,
-    source: Option<Source>,
+    source: Option<BackupSource>,
     outcomes: Outcomes<'a>,
     losses: Vec<Loss>,
     plan: LogPlan,
 }
 
-pub(super) fn plan(files: &Files, state: &LogState<'_>, source: Option<Source>) -> Result<LogPlan, StoreError> {
+pub(super) fn plan(files: &Files, state: &LogState<'_>, source: Option<BackupSource>) -> Result<LogPlan, StoreError> {
     let plan = LogPlan { gaps_end: files.layout.gaps_end, ..LogPlan::default() };
     let outcomes = Outcomes::new(&files.evidence, state);
     let mut planner = Planner { files, state, source, outcomes, losses: Vec::new(), plan };
@@ -93,7 +93,7 @@ impl Planner<'_> {
         let last = self.files.layout.bases.last().copied().max(edits.last().map(|edit| edit.segment)).unwrap_or(0);
         let is_named = self.state.facts.point.is_some_and(|point| point.active_base == end);
         if last < end && (is_named || last < self.plan.gaps_end) {
-            let needs = edits.last().map_or(Losses::Refuse, |edit| edit.needs);
+            let needs = edits.last().map_or(LossPolicy::Refuse, |edit| edit.needs);
             edits.push(Edit { segment: end, bytes: 0..0, with: Vec::new(), needs });
             self.note(end, 0, end..end, MendKind::InPlace);
         }
@@ -113,16 +113,16 @@ impl Planner<'_> {
         let mut window = window(&self.files.layout.location, segment)?;
         match self.state.facts.tail {
             _ if pos == window.end() => {}
-            Tail::AsWritten => {
-                let expected = Expected { next_offset: offset, leader_epoch: 0 };
+            CrashTail::AsWritten => {
+                let expected = ExpectedBatch { next_offset: offset, leader_epoch: 0 };
                 return Ok(is_last && is_unfinished(&mut window, pos, expected)?);
             }
             // The last hole may have a valid batch whose offsets are in doubt.
-            Tail::MayBeTorn if is_last && next_valid_batch(&mut window, pos, offset)?.is_none() => {}
-            Tail::MayBeTorn if !self.state.is_transactional => return Ok(false),
-            Tail::MayBeTorn => {
+            CrashTail::MayBeTorn if is_last && next_valid_batch(&mut window, pos, offset)?.is_none() => {}
+            CrashTail::MayBeTorn if !self.state.is_transactional => return Ok(false),
+            CrashTail::MayBeTorn => {
                 let bytes = pos..window.end();
-                self.plan.edits.0.push(Edit { segment, bytes, with: Vec::new(), needs: Losses::Accept });
+                self.plan.edits.0.push(Edit { segment, bytes, with: Vec::new(), needs: LossPolicy::Accept });
                 self.note(segment, pos, offset..offset, MendKind::Truncated);
                 self.note_unnamed(offset..Offset::MAX);
             }
@@ -134,7 +134,7 @@ impl Planner<'_> {
     fn is_confirmed(&mut self, batch: &Stored) -> Result<bool, StoreError> {
         let Some(source) = &mut self.source else { return Ok(false) };
         let head = batch.bytes.start..batch.bytes.start.saturating_add(as_u64(HEADER_BYTES));
-        let stored = Header::read(&read(&self.files.layout.location, batch.segment, &head)?);
+        let stored = BatchHeader::read(&read(&self.files.layout.location, batch.segment, &head)?);
         let stored = stored.filter(|stored| stored.base_offset == batch.header.base_offset);
         stored.map_or(Ok(false), |stored| source.has(&stored))
     }
@@ -144,7 +144,7 @@ impl Planner<'_> {
         if batch.is_mended && !self.is_confirmed(batch)? {
             let bytes = batch.bytes.start..batch.bytes.start.saturating_add(as_u64(FRONT_BYTES));
             let with = vec![Part::Bytes(front(&header).to_vec())];
-            self.plan.edits.0.push(Edit { segment, bytes, with, needs: Losses::Refuse });
+            self.plan.edits.0.push(Edit { segment, bytes, with, needs: LossPolicy::Refuse });
             self.note(segment, batch.bytes.start, header.base_offset..header.next_offset(), MendKind::InPlace);
         }
         self.outcomes.batch(&header, batch.outcome);
@@ -160,7 +160,7 @@ impl Planner<'_> {
             }
             Some(_) | None => {
                 let place = (self.files.layout.location.path(segment, FileKind::Log), pos);
-                self.plan.mends.push(Mend { place, offsets, kind });
+                self.plan.mends.push(RepairStep { place, offsets, kind });
             }
         }
     }
@@ -181,7 +181,7 @@ impl Planner<'_> {
         let start = hole.offsets.start;
         let segment = hole.segment;
         let bytes = hole.bytes.clone();
-        self.plan.edits.0.push(Edit { segment, bytes, with: Vec::new(), needs: Losses::Refuse });
+        self.plan.edits.0.push(Edit { segment, bytes, with: Vec::new(), needs: LossPolicy::Refuse });
         let is_log_end = hole.offsets.end == Offset::MAX;
         while self.take_remains(&mut hole)? {}
         if is_log_end {
@@ -196,8 +196,11 @@ impl Planner<'_> {
             self.note(segment, hole.bytes.start, hole.offsets.start..hole.offsets.start, MendKind::InPlace);
         }
         let mut mends = self.plan.mends.iter().rev().take_while(|mend| mend.offsets.end > start);
-        let needs =
-            if mends.any(|mend| matches!(mend.kind, MendKind::Lost(_))) { Losses::Accept } else { Losses::Refuse };
+        let needs = if mends.any(|mend| matches!(mend.kind, MendKind::Lost(_))) {
+            LossPolicy::Accept
+        } else {
+            LossPolicy::Refuse
+        };
         self.plan.edits.0.iter_mut().skip(first).for_each(|edit| edit.needs = needs);
         Ok(())
     }
@@ -226,7 +229,7 @@ impl Planner<'_> {
             return Ok(false);
         }
         let head = start..hole.bytes.end.min(start.saturating_add(as_u64(HEADER_BYTES)));
-        let size = Header::read(&read(&layout.location, hole.segment, &head)?).and_then(|header| header.size());
+        let size = BatchHeader::read(&read(&layout.location, hole.segment, &head)?).and_then(|header| header.size());
         let size = size.map(as_u64).filter(|size| *size <= (hole.bytes.end - start).min(MAX_BATCH_BYTES));
         let size = size.or(Some(hole.bytes.end - start).filter(|size| *size == as_u64(MARKER_BYTES)));
         let Some(bytes) = size.map(|size| start..start.saturating_add(size)) else { return Ok(false) };
@@ -266,12 +269,13 @@ impl Planner<'_> {
     }
 
     /// Returns the header of `batch`, which is `damaged` put right, with the fields that no checksum covers.
-    fn place_remains(&self, hole: &Hole, damaged: &[u8], batch: &[u8]) -> Option<Header> {
+    fn place_remains(&self, hole: &Hole, damaged: &[u8], batch: &[u8]) -> Option<BatchHeader> {
         let layout = &self.files.layout;
-        let stored = Header::read(damaged)?;
-        let summed = Header::read(batch)?;
+        let stored = BatchHeader::read(damaged)?;
+        let summed = BatchHeader::read(batch)?;
         let fits = |base: &Offset| {
-            *base >= hole.offsets.start && Header { base_offset: *base, ..summed }.next_offset() <= hole.offsets.end
+            *base >= hole.offsets.start
+                && BatchHeader { base_offset: *base, ..summed }.next_offset() <= hole.offsets.end
         };
         // In a compacted segment, a batch whose offsets are in doubt goes first, which leaves room for all that follows.
         let is_compacted = hole.segment < layout.gaps_end;
@@ -284,7 +288,7 @@ impl Planner<'_> {
         let leader_epoch = own_epoch.unwrap_or_else(|| layout.epoch_in(hole, base_offset));
         let batch_length = i32::try_from(batch.len().saturating_sub(LENGTH_PREFIX_BYTES)).ok()?;
         let is_valid = summed.last_offset_delta >= 0 && summed.count >= 0;
-        (is_here && is_valid).then_some(Header { base_offset, leader_epoch, batch_length, magic: 2, ..summed })
+        (is_here && is_valid).then_some(BatchHeader { base_offset, leader_epoch, batch_length, magic: 2, ..summed })
     }
 
     /// Fills the hole from the backup, and gives up the rest.
@@ -319,7 +323,7 @@ impl Planner<'_> {
     fn put_back(
         &mut self,
         hole: &Hole,
-        source: &Source,
+        source: &BackupSource,
         batch: &Stored,
         reached: Offset,
     ) -> Result<Offset, StoreError> {
@@ -371,12 +375,12 @@ impl Planner<'_> {
 
     /// Returns the header of the hole's bytes if they are one batch that cannot be a marker. Its length and its offsets
     /// then both match the hole, though its other fields may be wrong.
-    fn lone_data_batch(&self, hole: &Hole) -> Result<Option<(Header, Vec<u8>)>, StoreError> {
+    fn lone_data_batch(&self, hole: &Hole) -> Result<Option<(BatchHeader, Vec<u8>)>, StoreError> {
         let layout = &self.files.layout;
         let size = hole.bytes.end - hole.bytes.start;
         let head = hole.bytes.start..hole.bytes.end.min(hole.bytes.start.saturating_add(as_u64(HEADER_BYTES)));
         let bytes = if head.is_empty() { Vec::new() } else { read(&layout.location, hole.segment, &head)? };
-        let fits = |header: &Header| {
+        let fits = |header: &BatchHeader| {
             let is_marker_sized = header.last_offset_delta == 0 && (as_u64(MARKER_BYTES)..96).contains(&size);
             header.size().map(as_u64) == Some(size)
                 && (header.base_offset..header.next_offset()) == hole.offsets
@@ -385,7 +389,7 @@ impl Planner<'_> {
                 && !header.is_control()
                 && !is_marker_sized
         };
-        Ok(Header::read(&bytes).filter(fits).map(|header| (header, bytes)))
+        Ok(BatchHeader::read(&bytes).filter(fits).map(|header| (header, bytes)))
     }
 
     /// Makes further parts go to the segment at `base`.
@@ -393,7 +397,7 @@ impl Planner<'_> {
         let edits = &mut self.plan.edits.0;
         if edits.last().is_some_and(|edit| edit.segment != base) {
             edits.pop_if(|edit| edit.bytes.is_empty() && edit.with.is_empty());
-            edits.push(Edit { segment: base, bytes: 0..0, with: Vec::new(), needs: Losses::Refuse });
+            edits.push(Edit { segment: base, bytes: 0..0, with: Vec::new(), needs: LossPolicy::Refuse });
         }
     }
 
@@ -444,7 +448,7 @@ impl Loss {
             epoch = files.layout.epoch_in(hole, start).max(epoch);
             match markers.range(start..offsets.end).next() {
                 Some((at, (producer, outcome))) if *at == start => {
-                    let marker = Marker { producer: *producer, outcome: *outcome, coordinator_epoch: epoch };
+                    let marker = TxnMarker { producer: *producer, outcome: *outcome, coordinator_epoch: epoch };
                     bytes.extend(marker::write(&marker, start, epoch, wall_ms, false));
                     start = start.saturating_add(1);
                 }

@@ -31,7 +31,7 @@ use super::segment::{LogDir, path_text};
 use super::{LogFacts, RecoveryPoint};
 use crate::StoreError;
 use crate::disk::Disk;
-pub use report::Wording;
+pub use report::ReportWording;
 use rewrite::Edits;
 
 /// What the broker tells an operator about a damaged partition.
@@ -52,7 +52,7 @@ pub struct LogState<'a> {
     /// Whether the log was ever part of a transaction.
     pub is_transactional: bool,
     /// The stored decisions whose markers may be missing here.
-    pub decided: Vec<Decided>,
+    pub decided: Vec<DecidedTxn>,
     /// The producers whose open transactions include this log.
     pub ongoing: SortedSet<i64>,
     /// The outcomes that the operator has named for transactions that nothing else tells of, by their first offset.
@@ -62,7 +62,7 @@ pub struct LogState<'a> {
 
 /// The operator's word on a transaction that nothing else tells of.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Chosen {
+pub struct ChosenOutcome {
     /// The directory of its log, and its first offset there.
     pub dir: PathBuf,
     pub offset: Offset,
@@ -77,11 +77,11 @@ impl<'a> LogState<'a> {
         (part, row): (PartitionId, &PartitionRow),
         dir: &Path,
         facts: LogFacts<'a>,
-        chosen: &[Chosen],
+        chosen: &[ChosenOutcome],
     ) -> Self {
         let decided = rows.pending_markers.iter().filter_map(|(_, pending)| {
             let sealed_end = pending.parts.get(&part)?.sealed_end;
-            Some(Decided { producer_id: pending.marker.id, sealed_end, outcome: pending.outcome })
+            Some(DecidedTxn { producer_id: pending.marker.id, sealed_end, outcome: pending.outcome })
         });
         let ongoing = rows.txns.iter().filter(|(_, txn)| txn.ongoing().is_some_and(|it| it.parts.contains(&part)));
         Self {
@@ -96,7 +96,7 @@ impl<'a> LogState<'a> {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub struct Decided {
+pub struct DecidedTxn {
     pub producer_id: i64,
     /// The transaction's records are below this offset.
     pub sealed_end: Offset,
@@ -105,7 +105,7 @@ pub struct Decided {
 
 /// What happens to one damaged place.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Mend {
+pub struct RepairStep {
     /// The segment's file and the position in it.
     pub place: (PathBuf, u64),
     pub offsets: Range<Offset>,
@@ -125,7 +125,7 @@ pub enum MendKind {
 
 /// A transaction that was not aborted and has lost records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Incomplete {
+pub struct IncompleteTxn {
     pub producer_id: i64,
     /// The first offset that is known to belong to it.
     pub offset: Offset,
@@ -147,7 +147,7 @@ pub struct UnknownOutcome {
 
 /// Whether offsets may be given up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Losses {
+pub enum LossPolicy {
     Refuse,
     Accept,
 }
@@ -155,10 +155,10 @@ pub enum Losses {
 /// The repair of one log.
 #[derive(Default)]
 pub struct LogPlan {
-    pub mends: Vec<Mend>,
+    pub mends: Vec<RepairStep>,
     /// The markers that are written among lost offsets: offset, producer id and outcome.
     pub markers: Vec<(Offset, i64, Outcome)>,
-    pub incomplete: Vec<Incomplete>,
+    pub incomplete: Vec<IncompleteTxn>,
     /// The lost offsets that may have had whole transactions, of which nothing is left to name them.
     pub unnamed: Vec<Range<Offset>>,
     /// The transactions whose outcome the operator must name.
@@ -197,8 +197,8 @@ impl LogPlan {
     }
 
     /// Whether [`apply`](Self::apply) leaves a sound log.
-    pub fn is_complete(&self, losses: Losses) -> bool {
-        self.obstacle.is_none() && self.unknown.is_empty() && (losses == Losses::Accept || !self.has_losses())
+    pub fn is_complete(&self, losses: LossPolicy) -> bool {
+        self.obstacle.is_none() && self.unknown.is_empty() && (losses == LossPolicy::Accept || !self.has_losses())
     }
 
     /// Whether [`apply_lossless`](Self::apply_lossless) changes anything.
@@ -218,7 +218,7 @@ impl LogPlan {
     ) -> Result<Option<RecoveryPoint>, StoreError> {
         let location = LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
         derived::prepare_dir(&location, state.topic)?;
-        self.edits.write(&location, backup, Losses::Accept)?;
+        self.edits.write(&location, backup, LossPolicy::Accept)?;
         derived::rebuild(&location, &state.facts, self.end, self.gaps_end, damaged)
     }
 
@@ -232,7 +232,7 @@ impl LogPlan {
     ) -> Result<(), StoreError> {
         let location = LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
         derived::prepare_dir(&location, state.topic)?;
-        self.edits.write(&location, backup, Losses::Refuse)
+        self.edits.write(&location, backup, LossPolicy::Refuse)
     }
 }
 

@@ -5,17 +5,17 @@
 
 use std::ops::Range;
 
-use oncelog_engine::batch::{Header, add_sequence};
-use oncelog_engine::partition::{Aborted, OpenTransaction};
+use oncelog_engine::batch::{BatchHeader, add_sequence};
+use oncelog_engine::partition::{AbortedTxn, OpenTransaction};
 use oncelog_engine::{Offset, Outcome, Producer, SortedMap};
 
-use super::{Incomplete, LogState, UnknownOutcome};
+use super::{IncompleteTxn, LogState, UnknownOutcome};
 
 /// What a log's other files say about its transactions.
 #[derive(Default)]
 pub(super) struct Evidence {
     /// The entries of the transaction indexes, by producer id and the offset of the marker.
-    pub(super) aborted: SortedMap<(i64, Offset), Aborted>,
+    pub(super) aborted: SortedMap<(i64, Offset), AbortedTxn>,
     /// Every abort below this offset has its entry.
     pub(super) listed_end: Offset,
     /// The open transactions in each valid snapshot, by producer id.
@@ -75,7 +75,7 @@ pub(super) struct Outcomes<'a> {
 #[derive(Default)]
 pub(super) struct Resolved {
     pub(super) markers: SortedMap<Offset, (Producer, Outcome)>,
-    pub(super) incomplete: Vec<Incomplete>,
+    pub(super) incomplete: Vec<IncompleteTxn>,
     pub(super) unknown: Vec<UnknownOutcome>,
     /// The producers for whose markers the lost offsets have no room, so what is known contradicts itself.
     pub(super) unplaced: Vec<i64>,
@@ -95,18 +95,18 @@ impl<'a> Outcomes<'a> {
     }
 
     /// Whether this is the next batch of a known producer.
-    pub(super) fn is_next(&self, header: &Header) -> bool {
+    pub(super) fn is_next(&self, header: &BatchHeader) -> bool {
         let writer = self.writers.get(&header.producer_id);
         writer.is_some_and(|it| (it.epoch, it.next_sequence) == (header.producer_epoch, header.base_sequence))
     }
 
     /// Takes the log's next batch.
-    pub(super) fn batch(&mut self, header: &Header, outcome: Option<Outcome>) {
+    pub(super) fn batch(&mut self, header: &BatchHeader, outcome: Option<Outcome>) {
         self.take(header, outcome, Records::Complete);
     }
 
     /// Takes the header of a batch whose records are lost.
-    pub(super) fn emptied(&mut self, header: &Header) {
+    pub(super) fn emptied(&mut self, header: &BatchHeader) {
         self.take(header, None, Records::LackSome);
     }
 
@@ -116,7 +116,7 @@ impl<'a> Outcomes<'a> {
         self.pass_snapshots(offsets.end);
     }
 
-    fn take(&mut self, header: &Header, outcome: Option<Outcome>, state: Records) {
+    fn take(&mut self, header: &BatchHeader, outcome: Option<Outcome>, state: Records) {
         let Some(producer) = header.producer() else { return };
         self.pass_snapshots(header.base_offset);
         let losses = self.losses.len();
@@ -143,7 +143,7 @@ impl<'a> Outcomes<'a> {
         self.writers.insert(producer.id, writer);
     }
 
-    fn extend(&mut self, header: &Header, producer: Producer, state: Records, is_next: bool) {
+    fn extend(&mut self, header: &BatchHeader, producer: Producer, state: Records, is_next: bool) {
         let losses = self.losses.len();
         let last = header.last_offset();
         let stretches = self.open.entry(producer.id).or_default();
@@ -246,7 +246,7 @@ impl<'a> Outcomes<'a> {
         let is_deleted = state == Records::LackAll && offset < self.state.facts.log_start;
         if state != Records::Complete && !is_deleted && outcome != Some(Outcome::Abort) {
             let is_certain = state != Records::MayLackSome;
-            self.resolved.incomplete.push(Incomplete { producer_id, offset, outcome, is_certain });
+            self.resolved.incomplete.push(IncompleteTxn { producer_id, offset, outcome, is_certain });
         }
     }
 

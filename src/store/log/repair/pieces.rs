@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use oncelog_engine::batch::{self, HEADER_BYTES, Header, LENGTH_PREFIX_BYTES, marker};
+use oncelog_engine::batch::{self, BatchHeader, HEADER_BYTES, LENGTH_PREFIX_BYTES, marker};
 use oncelog_engine::log::scan::check_shape;
 use oncelog_engine::log::segments::FileKind;
 use oncelog_engine::{Offset, Outcome};
@@ -22,7 +22,7 @@ pub(super) struct Stored {
     pub(super) segment: Offset,
     pub(super) bytes: Range<u64>,
     /// The header as it should be.
-    pub(super) header: Header,
+    pub(super) header: BatchHeader,
     /// Whether the file has other values in the fields that the checksum does not cover.
     pub(super) is_mended: bool,
     /// What the batch decides, if it is a marker.
@@ -63,9 +63,9 @@ impl Pieces {
         Ok(Some(piece))
     }
 
-    fn header_at(&mut self, pos: u64) -> Result<Option<Header>, StoreError> {
+    fn header_at(&mut self, pos: u64) -> Result<Option<BatchHeader>, StoreError> {
         Ok(match self.window.view(pos, HEADER_BYTES)? {
-            Peeked::Bytes(bytes) => Header::read(bytes),
+            Peeked::Bytes(bytes) => BatchHeader::read(bytes),
             Peeked::Short | Peeked::WouldBlock => None,
         })
     }
@@ -74,7 +74,7 @@ impl Pieces {
     fn batch_at(&mut self, pos: u64) -> Result<Option<Stored>, StoreError> {
         let Some(found) = self.header_at(pos)? else { return Ok(None) };
         for flip in [0].into_iter().chain((0..i32::BITS).map(|bit| 1 << bit)) {
-            let header = Header { magic: 2, batch_length: found.batch_length ^ flip, ..found };
+            let header = BatchHeader { magic: 2, batch_length: found.batch_length ^ flip, ..found };
             let Some(end) = self.end_of(pos, &header) else { continue };
             // Looking for the successor first saves a checksum over each wrong length.
             if flip != 0 && !self.may_follow(end)? {
@@ -96,9 +96,9 @@ impl Pieces {
     }
 
     /// Where the batch ends, if its header has a valid shape whatever its base offset is.
-    fn end_of(&self, pos: u64, header: &Header) -> Option<u64> {
+    fn end_of(&self, pos: u64, header: &BatchHeader) -> Option<u64> {
         let left = self.size().saturating_sub(pos).min(MAX_BATCH_BYTES);
-        check_shape(&Header { base_offset: 0, ..*header }, left).ok().map(|size| pos.saturating_add(as_u64(size)))
+        check_shape(&BatchHeader { base_offset: 0, ..*header }, left).ok().map(|size| pos.saturating_add(as_u64(size)))
     }
 
     /// Whether a batch may end here.
@@ -136,18 +136,18 @@ impl Pieces {
     /// Whether the file ends at `pos`, or has a header there with a base offset of at least `offset`.
     fn continues(&mut self, pos: u64, offset: Offset) -> Result<bool, StoreError> {
         let near = offset..offset.saturating_add(i32::MAX.into());
-        let fits = |next: Header| near.contains(&next.base_offset) && check_shape(&next, u64::MAX).is_ok();
+        let fits = |next: BatchHeader| near.contains(&next.base_offset) && check_shape(&next, u64::MAX).is_ok();
         Ok(pos == self.size() || self.header_at(pos)?.is_some_and(fits))
     }
 }
 
 /// What the batch decides, if it is a marker. `header` counts instead of the front of `bytes`.
-pub(super) fn outcome_of(bytes: &[u8], header: &Header) -> Option<Outcome> {
+pub(super) fn outcome_of(bytes: &[u8], header: &BatchHeader) -> Option<Outcome> {
     header.is_control().then(|| marker::read(&with_front(bytes, header))?.outcome)?
 }
 
 /// Returns the batch with the values of `header` in the fields that the checksum does not cover.
-pub(super) fn with_front(bytes: &[u8], header: &Header) -> Vec<u8> {
+pub(super) fn with_front(bytes: &[u8], header: &BatchHeader) -> Vec<u8> {
     [&batch::remains::front(header), bytes.get(batch::remains::FRONT_BYTES..).unwrap_or_default()].concat()
 }
 

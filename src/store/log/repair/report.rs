@@ -6,13 +6,13 @@ use std::path::Path;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::{Offset, Outcome};
 
-use super::{Incomplete, LogPlan, Losses, Mend, MendKind, UnknownOutcome};
+use super::{IncompleteTxn, LogPlan, LossPolicy, MendKind, RepairStep, UnknownOutcome};
 
 /// What the lines depend on, besides the plan.
-pub struct Wording<'a> {
+pub struct ReportWording<'a> {
     /// They name the producers.
     pub rows: &'a LoadedRows,
-    pub losses: Losses,
+    pub losses: LossPolicy,
     /// Why a backup that was named cannot help with this log.
     pub without_backup: Option<&'static str>,
     /// What becomes of an open transaction that has lost records.
@@ -21,7 +21,7 @@ pub struct Wording<'a> {
 
 impl LogPlan {
     /// Says what is done about each damaged place of the log in `dir`, and what that means for its transactions.
-    pub fn lines(&self, dir: &Path, wording: &Wording<'_>) -> Vec<String> {
+    pub fn lines(&self, dir: &Path, wording: &ReportWording<'_>) -> Vec<String> {
         let dir = dir.display().to_string();
         if let Some(why) = &self.obstacle {
             return vec![format!("cannot be repaired: {dir}: {why}")];
@@ -56,7 +56,11 @@ impl LogPlan {
         lines
     }
 
-    fn mend_line(&self, Mend { place: (path, byte), offsets, kind }: &Mend, wording: &Wording<'_>) -> String {
+    fn mend_line(
+        &self,
+        RepairStep { place: (path, byte), offsets, kind }: &RepairStep,
+        wording: &ReportWording<'_>,
+    ) -> String {
         let place = format!("{} at byte {byte}", path.display());
         let named = offsets_text(offsets);
         match kind {
@@ -80,9 +84,9 @@ impl LogPlan {
     }
 }
 
-impl Wording<'_> {
-    fn incomplete_line(&self, dir: &str, incomplete: &Incomplete) -> String {
-        let Incomplete { producer_id, offset, outcome, is_certain } = *incomplete;
+impl ReportWording<'_> {
+    fn incomplete_line(&self, dir: &str, incomplete: &IncompleteTxn) -> String {
+        let IncompleteTxn { producer_id, offset, outcome, is_certain } = *incomplete;
         let writer = self.writer(producer_id);
         let lost = if is_certain { "has lost records" } else { "may have lost records" };
         match outcome {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use oncelog_engine::log::segments::FileKind;
 use oncelog_engine::{Offset, SortedMap};
 
-use super::Losses;
+use super::LossPolicy;
 use crate::StoreError;
 use crate::disk::{Disk, File, TEMPORARY_SUFFIX};
 use crate::log::open::{list, sync_parent};
@@ -28,7 +28,7 @@ pub(super) struct Edit {
     pub(super) bytes: Range<u64>,
     pub(super) with: Vec<Part>,
     /// `Accept` if the edit is part of a hole that loses offsets.
-    pub(super) needs: Losses,
+    pub(super) needs: LossPolicy,
 }
 
 pub(super) enum Part {
@@ -39,7 +39,7 @@ pub(super) enum Part {
 
 impl Edits {
     pub(super) fn has_lossless(&self) -> bool {
-        self.0.iter().any(|edit| edit.needs == Losses::Refuse)
+        self.0.iter().any(|edit| edit.needs == LossPolicy::Refuse)
     }
 
     /// Writes the segments from the first to the last. What a crash leaves of a hole is then its end, which still
@@ -48,11 +48,11 @@ impl Edits {
         &self,
         location: &LogDir,
         backup: Option<(&Arc<dyn Disk>, &Path)>,
-        losses: Losses,
+        losses: LossPolicy,
     ) -> Result<(), StoreError> {
         let backup = backup.map(|(disk, dir)| LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() });
         let mut segments: SortedMap<Offset, Vec<&Edit>> = SortedMap::new();
-        for edit in self.0.iter().filter(|edit| losses == Losses::Accept || edit.needs == Losses::Refuse) {
+        for edit in self.0.iter().filter(|edit| losses == LossPolicy::Accept || edit.needs == LossPolicy::Refuse) {
             segments.entry(edit.segment).or_default().push(edit);
         }
         segments.iter().try_for_each(|(base, edits)| rewrite(location, *base, edits, backup.as_ref()))

@@ -6,10 +6,10 @@
 use std::ops::Range;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
-use oncelog_engine::batch::recompress::Recompressed;
+use oncelog_engine::batch::BatchHeader;
+use oncelog_engine::batch::recompress::RecompressedBatch;
 use oncelog_engine::batch::remains::FRONT_BYTES;
-use oncelog_engine::batch::thin::{Survivors, each_record, thin};
+use oncelog_engine::batch::thin::{KeptRecords, each_record, thin};
 
 use super::pieces::{Stored, read, with_front};
 use super::survey::{Found, Hole, Layout, Survey};
@@ -22,7 +22,7 @@ pub(super) const ABSENT: &str = "the backup does not have them";
 
 /// A partition in a backup. Holes must be looked up in the order of their offsets, so that each cursor reads it once.
 #[expect(clippy::struct_excessive_bools, reason = "the two facts are independent")]
-pub(super) struct Source {
+pub(super) struct BackupSource {
     pub(super) layout: Layout,
     /// Whether both logs are compacted equally far.
     is_compacted_alike: bool,
@@ -40,7 +40,7 @@ pub(super) enum Offer {
     Lacks(Range<Offset>, &'static str),
 }
 
-impl Source {
+impl BackupSource {
     pub(super) fn new(layout: Layout, is_compacted_alike: bool) -> Self {
         let checking = Survey::new(layout.clone());
         let taking = Survey::new(layout.clone());
@@ -62,12 +62,12 @@ impl Source {
         &mut self,
         batch: &[u8],
         within: &Range<Offset>,
-    ) -> Result<Result<Header, &'static str>, StoreError> {
-        let Some(header) = Header::read(batch) else { return Ok(Err(ABSENT)) };
-        let identity = |it: &Header| (it.last_offset_delta, it.producer_id, it.producer_epoch, it.base_sequence);
+    ) -> Result<Result<BatchHeader, &'static str>, StoreError> {
+        let Some(header) = BatchHeader::read(batch) else { return Ok(Err(ABSENT)) };
+        let identity = |it: &BatchHeader| (it.last_offset_delta, it.producer_id, it.producer_epoch, it.base_sequence);
         // In a compacted log the batch's own base offset may be what is wrong, by one bit.
-        let is_near = |it: &Header| (it.base_offset ^ header.base_offset).count_ones() <= 1;
-        let is_within = |it: &Header| within.start <= it.base_offset && it.next_offset() <= within.end;
+        let is_near = |it: &BatchHeader| (it.base_offset ^ header.base_offset).count_ones() <= 1;
+        let is_within = |it: &BatchHeader| within.start <= it.base_offset && it.next_offset() <= within.end;
         let mut has_others = false;
         skip_below(&mut self.checking, within.start)?;
         while let Some(found) = next_below(&mut self.checking, within.end)? {
@@ -77,7 +77,7 @@ impl Source {
                         with_front(&read(&self.layout.location, found.segment, &found.bytes)?, &found.header);
                     let base_offset = found.header.base_offset;
                     let leader_epoch = found.header.leader_epoch;
-                    let placed = Header { base_offset, leader_epoch, ..header };
+                    let placed = BatchHeader { base_offset, leader_epoch, ..header };
                     if is_within(&placed) && is_made_from(&with_front(batch, &placed), &original) {
                         return Ok(Ok(placed));
                     }
@@ -94,7 +94,7 @@ impl Source {
 
     /// Whether the backup has a batch with this header. Its file of leader epochs must agree, because a segment that is a
     /// hard link has our damage too.
-    pub(super) fn has(&mut self, header: &Header) -> Result<bool, StoreError> {
+    pub(super) fn has(&mut self, header: &BatchHeader) -> Result<bool, StoreError> {
         skip_below(&mut self.checking, header.base_offset)?;
         let is_filed = self.layout.epochs.at(header.base_offset).is_some_and(|(epoch, _)| epoch == header.leader_epoch);
         Ok(is_filed && matches!(self.checking.peek()?, Some(Found::Batch(found)) if found.header == *header))
@@ -103,9 +103,10 @@ impl Source {
     /// Returns the reason why the backup's batches must not go into the hole, if there is one.
     pub(super) fn objection(&mut self, ours: &Layout, hole: &Hole) -> Result<Option<&'static str>, StoreError> {
         let is_compacted = hole.offsets.start < ours.gaps_end.max(self.layout.gaps_end);
-        let differs = |ours: Option<Header>, theirs: &Header| {
-            let identity = |it: &Header| (it.leader_epoch, it.last_offset_delta, (!is_compacted).then_some(it.crc));
-            let is_comparable = |ours: &Header| ours.base_offset == theirs.base_offset && ours.count > 0;
+        let differs = |ours: Option<BatchHeader>, theirs: &BatchHeader| {
+            let identity =
+                |it: &BatchHeader| (it.leader_epoch, it.last_offset_delta, (!is_compacted).then_some(it.crc));
+            let is_comparable = |ours: &BatchHeader| ours.base_offset == theirs.base_offset && ours.count > 0;
             ours.filter(is_comparable).is_some_and(|ours| identity(&ours) != identity(theirs))
         };
         let from = hole.before.filter(|before| before.next_offset() > ours.gaps_end);
@@ -119,7 +120,7 @@ impl Source {
                     is_foreign |= differs(hole.before, &header);
                 }
                 Found::Batch(batch) => {
-                    let Header { base_offset, leader_epoch, .. } = batch.header;
+                    let BatchHeader { base_offset, leader_epoch, .. } = batch.header;
                     is_foreign |= base_offset < hole.offsets.start
                         || batch.header.next_offset() > hole.offsets.end
                         || !ours.fits(hole, leader_epoch)
@@ -187,13 +188,13 @@ fn is_made_from(batch: &[u8], original: &[u8]) -> bool {
     if batch.get(FRONT_BYTES..) == original.get(FRONT_BYTES..) {
         return true;
     }
-    let (Some(header), Some(before)) = (Header::read(batch), Header::read(original)) else { return false };
+    let (Some(header), Some(before)) = (BatchHeader::read(batch), BatchHeader::read(original)) else { return false };
     let mut kept = Vec::new();
-    let mut survivors = Survivors::default();
+    let mut survivors = KeptRecords::default();
     let read = each_record(batch, &header, |record| kept.push(record.offset)).and_then(|()| {
         each_record(original, &before, |record| survivors.push(record, kept.binary_search(&record.offset).is_ok()))
     });
     let horizon_ms = header.has_delete_horizon().then_some(header.base_timestamp);
     let again = read.and_then(|()| thin(original, &before, &survivors, horizon_ms, batch.len().saturating_mul(2)));
-    matches!(again, Ok(Recompressed::Batch(again)) if again == batch)
+    matches!(again, Ok(RecompressedBatch::Batch(again)) if again == batch)
 }

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::{HEADER_BYTES, Header};
+use oncelog_engine::batch::{BatchHeader, HEADER_BYTES};
 use oncelog_engine::log::segments::is_filler;
 use oncelog_engine::log::{Incarnations, LeaderEpochs};
 
@@ -30,9 +30,9 @@ pub(super) struct Hole {
     pub(super) bytes: Range<u64>,
     /// The end is `Offset::MAX` in the last segment if no batch follows.
     pub(super) offsets: Range<Offset>,
-    pub(super) before: Option<Header>,
+    pub(super) before: Option<BatchHeader>,
     /// The next batch of the same segment.
-    pub(super) after: Option<Header>,
+    pub(super) after: Option<BatchHeader>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -74,7 +74,7 @@ pub(super) struct Survey {
     /// The gaps of that segment, once they are read.
     gaps: Option<GapList>,
     next_offset: Offset,
-    last: Option<Header>,
+    last: Option<BatchHeader>,
     /// The invalid bytes since the last batch.
     invalid: Option<Range<u64>>,
     /// The position of a batch whose offsets conflict with those of its predecessor, when either may be wrong.
@@ -193,8 +193,8 @@ impl Survey {
         let is_doubted = self.doubted.take() == Some(batch.bytes.start);
         let base_offset = if is_doubted { None } else { self.place(&batch) };
         let Some(base_offset) = base_offset else { return self.reject(batch.bytes) };
-        let placed = Header { base_offset, ..batch.header };
-        let header = Header { leader_epoch: self.leader_epoch(&placed), ..placed };
+        let placed = BatchHeader { base_offset, ..batch.header };
+        let header = BatchHeader { leader_epoch: self.leader_epoch(&placed), ..placed };
         batch.is_mended = batch.is_mended || header != batch.header;
         batch.header = header;
         let start = self.start_at(batch.bytes.start, self.next_offset);
@@ -218,7 +218,7 @@ impl Survey {
         self.doubted = None;
     }
 
-    fn hole(&mut self, pos: u64, end: Offset, after: Option<Header>) {
+    fn hole(&mut self, pos: u64, end: Offset, after: Option<BatchHeader>) {
         let segment = self.segment();
         let bytes = self.invalid.take().unwrap_or(pos..pos);
         let start = self.start_at(bytes.start, self.next_offset).map_or(self.next_offset, |start| start.min(end));
@@ -243,14 +243,14 @@ impl Survey {
     }
 
     /// Whether the batch fits between `start` and `end`, and in its segment, if it begins at `base`.
-    fn has_room(&self, header: &Header, base: Offset, start: Offset, end: Option<Offset>) -> bool {
+    fn has_room(&self, header: &BatchHeader, base: Offset, start: Offset, end: Option<Offset>) -> bool {
         let indexed_end = if is_filler(header) { Offset::MAX } else { self.segment().saturating_add(1 << 31) };
         let limit = indexed_end.min(self.segment_end().unwrap_or(Offset::MAX));
-        base >= start && Header { base_offset: base, ..*header }.next_offset() <= limit.min(end.unwrap_or(limit))
+        base >= start && BatchHeader { base_offset: base, ..*header }.next_offset() <= limit.min(end.unwrap_or(limit))
     }
 
     /// The base offsets that differ from the batch's own in one bit and have room.
-    fn other_bases(&self, header: &Header, start: Offset, end: Option<Offset>) -> Vec<Offset> {
+    fn other_bases(&self, header: &BatchHeader, start: Offset, end: Option<Offset>) -> Vec<Offset> {
         let flipped = (0..Offset::BITS).map(|bit| header.base_offset ^ (1 << bit));
         flipped.filter(|base| self.has_room(header, *base, start, end)).collect()
     }
@@ -287,7 +287,9 @@ impl Survey {
     /// The base offset of the next batch, which claims `own`, if the invalid bytes are one batch whose header tells.
     fn offset_after(&self, invalid: &Range<u64>, own: Offset) -> Result<Option<Offset>, StoreError> {
         let head = invalid.start..invalid.start.saturating_add(as_u64(HEADER_BYTES));
-        let Some(header) = Header::read(&read(&self.layout.location, self.segment(), &head)?) else { return Ok(None) };
+        let Some(header) = BatchHeader::read(&read(&self.layout.location, self.segment(), &head)?) else {
+            return Ok(None);
+        };
         // Zeros that begin in the header's offsets cover its timestamps too.
         if header.size().map(as_u64) != Some(invalid.end - invalid.start) || header.max_timestamp == 0 {
             return Ok(None);
@@ -319,7 +321,7 @@ impl Survey {
     }
 
     /// Places a batch after invalid bytes or in a compacted segment, where it may begin anywhere.
-    fn place_in_gap(&mut self, header: &Header) -> Option<Offset> {
+    fn place_in_gap(&mut self, header: &BatchHeader) -> Option<Offset> {
         let own = header.base_offset;
         let start = self.next_offset;
         let follower = self.follower(0);
@@ -330,7 +332,8 @@ impl Survey {
         };
         if self.has_room(header, own, start, follower) {
             // Either the next segment is missing, or the last batch of this one has moved down.
-            let would_end = |base: &Offset| Some(Header { base_offset: *base, ..*header }.next_offset()) == follower;
+            let would_end =
+                |base: &Offset| Some(BatchHeader { base_offset: *base, ..*header }.next_offset()) == follower;
             let is_in_doubt = next.is_none() && self.invalid.is_none() && others().iter().any(would_end);
             return (!is_in_doubt).then_some(own);
         }
@@ -345,14 +348,14 @@ impl Survey {
             }
         }
         let ends_segment = |base: &&Offset| {
-            next.is_some() || Some(Header { base_offset: **base, ..*header }.next_offset()) == follower
+            next.is_some() || Some(BatchHeader { base_offset: **base, ..*header }.next_offset()) == follower
         };
         let mut others = others.iter().filter(ends_segment);
         others.next().copied().filter(|_| others.next().is_none() && self.invalid.is_none())
     }
 
     /// Returns the batch's true leader epoch. One that `meta.db` does not know stays unless a flipped bit explains it.
-    fn leader_epoch(&self, header: &Header) -> i32 {
+    fn leader_epoch(&self, header: &BatchHeader) -> i32 {
         let layout = &self.layout;
         let own = header.leader_epoch;
         let floor = self.last.map_or(0, |last| last.leader_epoch);
@@ -360,13 +363,13 @@ impl Survey {
         if own == floor && filed.is_none_or(|filed| filed == own) {
             return own;
         }
-        let later: Vec<&Header> = self.later().map(|batch| &batch.header).collect();
+        let later: Vec<&BatchHeader> = self.later().map(|batch| &batch.header).collect();
         let epochs = later.iter().map(|header| header.leader_epoch);
         let ceiling = epochs.clone().find(|epoch| *epoch >= floor && layout.is_known(*epoch)).unwrap_or(i32::MAX);
         let is_possible = |epoch: &i32| (floor..=ceiling).contains(epoch) && layout.is_known(*epoch);
         let is_one_bit = |epoch: &i32| (own ^ epoch).count_ones() == 1;
         // The file has no checksum either. If it is wrong, it is usually wrong for a neighbor too.
-        let agrees = |it: &Header| layout.filed_epoch(it.base_offset).is_none_or(|filed| filed == it.leader_epoch);
+        let agrees = |it: &BatchHeader| layout.filed_epoch(it.base_offset).is_none_or(|filed| filed == it.leader_epoch);
         if let Some(filed) = filed
             && (filed == own && own >= floor
                 || is_possible(&filed)

@@ -1,7 +1,7 @@
 use std::path::PathBuf;
 
 use super::*;
-use crate::faults::{DiskFault, Operation, Rule};
+use crate::faults::{DiskFault, DiskFaultRule, Operation};
 
 fn files(disk: &MemDisk) -> Vec<(String, Vec<u8>)> {
     use crate::disk::Disk;
@@ -33,7 +33,7 @@ fn a_failed_append_changes_nothing() {
                 bytes
             })
             .collect();
-        rig.disk.faults().add(Rule { after, ..Rule::once(operation, ".log", fault) });
+        rig.disk.faults().add(DiskFaultRule { after, ..DiskFaultRule::once(operation, ".log", fault) });
         let error = rig.log.append(&wanted, 0).unwrap_err();
         assert_eq!(matches!(error, StoreError::Full(_)), full, "{operation:?} {after} {fault:?}: {error}");
         assert_eq!(rig.log.next_offset(), 3);
@@ -54,8 +54,8 @@ fn a_failed_append_changes_nothing() {
 fn a_failed_rollback_is_broken() {
     let mut rig = Rig::new();
     let bytes = rig.data(1, 10, 0, None);
-    rig.disk.faults().add(Rule::once(Operation::Write, ".log", DiskFault::NoSpace));
-    rig.disk.faults().add(Rule::once(Operation::Truncate, ".log", DiskFault::Io));
+    rig.disk.faults().add(DiskFaultRule::once(Operation::Write, ".log", DiskFault::NoSpace));
+    rig.disk.faults().add(DiskFaultRule::once(Operation::Truncate, ".log", DiskFault::Io));
     assert!(matches!(rig.log.append(&[bytes], 0), Err(StoreError::Broken(_))));
 }
 
@@ -81,7 +81,7 @@ fn a_failed_sync_is_never_retried() {
     let mut rig = Rig::new();
     rig.append_data(1, 10, None);
     let job = rig.log.take_unsynced().unwrap();
-    rig.disk.faults().add(Rule::once(Operation::Sync, ".log", DiskFault::NoSpace));
+    rig.disk.faults().add(DiskFaultRule::once(Operation::Sync, ".log", DiskFault::NoSpace));
     assert!(matches!(job.run(), Err(StoreError::Broken(_))));
     assert!(matches!(job.run(), Err(StoreError::Broken(_))), "a retry would report success");
     rig.append_data(1, 10, None);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
-use crate::Sizes;
+use crate::StoreSizes;
 use crate::disk::{Disk, File};
 
 /// A simulated disk that counts the bytes read.
@@ -72,7 +72,7 @@ impl File for CountingFile {
 }
 
 impl Disk for Counting {
-    fn sizes(&self) -> Sizes {
+    fn sizes(&self) -> StoreSizes {
         self.disk.sizes()
     }
 
@@ -168,7 +168,7 @@ fn startup_reads_little_more_than_the_unverified_bytes() {
         let unverified: u64 = rig.batches.iter().skip(usize::try_from(before).unwrap()).map(|b| b.len() as u64).sum();
         let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
         let facts =
-            LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
+            LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, tail: CrashTail::MayBeTorn, starts: &ANY };
         let (opened, read) = open_counted(&disk, settings, facts);
         assert_eq!(opened.next_offset, rig.log.next_offset());
         assert_eq!(opened.scanned_bytes, unverified);

@@ -6,16 +6,16 @@ mod swaps;
 
 use proptest::prelude::*;
 
-use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::samples::{attributes, compress};
-use oncelog_engine::compaction::Compaction;
+use oncelog_engine::compaction::CompactionConfig;
 
 use super::*;
 
 const RETENTION_MS: i64 = 100;
 const START_MS: i64 = 1_000_000;
 
-const EAGER: Compaction = Compaction {
+const EAGER: CompactionConfig = CompactionConfig {
     min_dirty_ratio: 0.0,
     min_lag_ms: 0,
     max_lag_ms: None,
@@ -64,7 +64,7 @@ pub(super) struct Compacted {
     pub(super) rig: Rig,
     model: Vec<Written>,
     now_ms: i64,
-    settings: Compaction,
+    settings: CompactionConfig,
 }
 
 /// Returns keys of many lengths. The long ones differ only in their last byte.
@@ -117,19 +117,19 @@ impl Compacted {
 
     fn write(&mut self, producer: Option<i64>, codec: i16, records: &[(u8, bool)]) {
         let base_offset = self.rig.log.next_offset();
-        let entry = |(offset, (number, has_value)): (Offset, &(u8, bool))| Entry {
+        let entry = |(offset, (number, has_value)): (Offset, &(u8, bool))| SampleRecord {
             delta_ms: offset * 7 % 11,
             key: key(*number),
             value: has_value.then(|| format!("value {offset}").into_bytes()),
             headers: vec![("name", Some("text")); usize::from(*number % 2)],
         };
-        let entries: Vec<Entry> = (base_offset..).zip(records).map(entry).collect();
+        let entries: Vec<SampleRecord> = (base_offset..).zip(records).map(entry).collect();
         let sample = self.rig.data(i32::try_from(records.len()).unwrap(), 0, 2000 + base_offset * 13 % 50, producer);
-        let mut front = Header::read(&sample).unwrap();
+        let mut front = BatchHeader::read(&sample).unwrap();
         front.attributes |= attributes(codec);
         front.max_timestamp = front.base_timestamp + entries.iter().map(|entry| entry.delta_ms).max().unwrap();
         self.rig.append(assemble(&front, &compress(codec, &encode(&entries))));
-        for (offset, Entry { delta_ms, key, value, headers }) in (base_offset..).zip(entries) {
+        for (offset, SampleRecord { delta_ms, key, value, headers }) in (base_offset..).zip(entries) {
             let seen = Seen { offset, timestamp: front.base_timestamp + delta_ms, key, value, headers: headers.len() };
             self.model.push(Written { seen, open_by: producer, horizon_ms: None });
         }
@@ -158,12 +158,12 @@ impl Compacted {
         self.rig.log.extents().iter().map(|span| span.base).filter(|base| *base <= self.stable()).max().unwrap()
     }
 
-    fn pass(&self, limits: PassLimits) -> Result<Option<Pass>, StoreError> {
+    fn pass(&self, limits: PassLimits) -> Result<Option<CompactionPass>, StoreError> {
         let (reader, producers) = (self.rig.log.reader(), self.rig.state.0.last_writes());
         let need = reader.compaction_need(&self.settings, self.stable(), self.now_ms)?;
-        Ok(need
-            .is_due
-            .then(|| Pass::new(reader, self.settings, need.end, self.stable(), producers, limits, self.now_ms)))
+        Ok(need.is_due.then(|| {
+            CompactionPass::new(reader, self.settings, need.end, self.stable(), producers, limits, self.now_ms)
+        }))
     }
 
     /// Runs passes until none is due, and returns their number.
@@ -204,7 +204,7 @@ impl Compacted {
             assert!(next_offset > from, "C-77: stuck at {from}");
             let mut aborted = reader.aborted(from, next_offset, ReadMode::Block).unwrap().unwrap();
             for batch in split(&bytes) {
-                let header = Header::read(&batch).unwrap();
+                let header = BatchHeader::read(&batch).unwrap();
                 let at =
                     aborted.iter().position(|(id, first)| *id == header.producer_id && *first <= header.last_offset());
                 match (marker::read(&batch), at) {
@@ -222,13 +222,13 @@ impl Compacted {
         split(&read_all(&self.rig.log.reader(), self.rig.log.next_offset()))
     }
 
-    fn damage(&self, disk: &MemDisk) -> Vec<Finding> {
+    fn damage(&self, disk: &MemDisk) -> Vec<FileFinding> {
         let facts = LogFacts {
             point: self.rig.point,
             log_start: 0,
             clean: false,
             proven_end: 0,
-            tail: Tail::MayBeTorn,
+            tail: CrashTail::MayBeTorn,
             starts: &ANY,
         };
         let found = verify(&(Arc::new(disk.clone()) as _), Path::new(DIR), &facts, &mut |_| {}).unwrap();
@@ -255,18 +255,18 @@ impl Compacted {
     }
 }
 
-fn next_change(pass: &mut Pass) -> Result<Option<Box<Change>>, StoreError> {
+fn next_change(pass: &mut CompactionPass) -> Result<Option<Box<CompactionChange>>, StoreError> {
     loop {
         match pass.step()? {
-            Step::Read(_) => {}
-            Step::Change(change) => return Ok(Some(change)),
-            Step::Done => return Ok(None),
+            CompactionStep::Read(_) => {}
+            CompactionStep::Change(change) => return Ok(Some(change)),
+            CompactionStep::Done => return Ok(None),
         }
     }
 }
 
 fn records_of(batch: &[u8]) -> Vec<Seen> {
-    let contents = Contents::of(batch, usize::MAX).unwrap();
+    let contents = BatchContents::of(batch, usize::MAX).unwrap();
     let seen = contents.records().map(Result::unwrap).map(|record| Seen {
         offset: record.offset,
         timestamp: record.timestamp,

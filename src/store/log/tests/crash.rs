@@ -1,5 +1,5 @@
 use super::*;
-use crate::faults::{DiskFault, Operation, Rule};
+use crate::faults::{DiskFault, DiskFaultRule, Operation};
 use crate::mem_disk::PowerCut;
 
 /// The new recovery point is never stored, so the previous one must still work.
@@ -13,7 +13,7 @@ fn write_unstored_point(rig: &mut Rig) {
 fn fail_recovery_point(rig: &mut Rig, seed: u64) {
     rig.sync();
     let after = u32::try_from(seed / 3 % 9).unwrap();
-    rig.disk.faults().add(Rule { after, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
+    rig.disk.faults().add(DiskFaultRule { after, ..DiskFaultRule::once(Operation::Sync, "", DiskFault::Io) });
     let snapshot = rig.state.0.snapshot();
     if let Ok(point) = rig.log.write_recovery_point(&snapshot, rig.log.next_offset()) {
         rig.point = point;
@@ -50,11 +50,11 @@ fn live_and_crash(seed: u64) {
     let end = opened.next_offset;
     assert!(end >= synced, "durable data was lost, seed {seed}: {end} < {synced}");
     let kept: Vec<_> =
-        rig.batches.iter().take_while(|batch| Header::read(batch).unwrap().base_offset < end).cloned().collect();
+        rig.batches.iter().take_while(|batch| BatchHeader::read(batch).unwrap().base_offset < end).cloned().collect();
     assert_eq!(split(&read_all(&log.reader(), end)), kept, "seed {seed}");
     let mut right = State::new();
     let aborted: Vec<_> =
-        kept.iter().filter_map(|batch| right.batch(&Header::read(batch).unwrap(), Some(batch))).collect();
+        kept.iter().filter_map(|batch| right.batch(&BatchHeader::read(batch).unwrap(), Some(batch))).collect();
     assert_eq!(state.0.snapshot(), right.0.snapshot(), "seed {seed}");
     for from in (0..end).step_by(11) {
         let list = log.reader().aborted(from, end, ReadMode::Block).unwrap().unwrap();
@@ -66,7 +66,7 @@ fn live_and_crash(seed: u64) {
 /// A second power cut loses nothing that recovery accepted, and the log remains usable.
 fn live_on(rig: Rig, disk: &MemDisk, seed: u64) {
     let disk = disk.crash(PowerCut::Seed(seed + 1));
-    let end = rig.batches.last().map_or(0, |batch| Header::read(batch).unwrap().next_offset());
+    let end = rig.batches.last().map_or(0, |batch| BatchHeader::read(batch).unwrap().next_offset());
     let (log, again, _) = rig.reopened(&disk, end).unwrap();
     assert_eq!(again.next_offset, end, "seed {seed}");
     let mut rig = Rig { disk, log, ..rig };

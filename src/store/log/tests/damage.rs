@@ -17,7 +17,7 @@ fn log_name(base: Offset) -> String {
     format!("{DIR}/{base:020}.log")
 }
 
-fn salvage(disk: &MemDisk, facts: LogFacts<'_>) -> Result<(Salvaged, State), StoreError> {
+fn salvage(disk: &MemDisk, facts: LogFacts<'_>) -> Result<(SalvagedLog, State), StoreError> {
     let mut state = State::new();
     let salvaged = Log::open_damaged(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, facts, &mut state)?;
     Ok((salvaged, state))
@@ -34,14 +34,14 @@ fn grown(seed: u64) -> Rig {
 }
 
 /// Checks the batches, producer state and aborted transactions of the log up to `end`.
-fn check_front(rig: &Rig, (salvaged, state): &(Salvaged, State), end: Offset, what: &str) {
+fn check_front(rig: &Rig, (salvaged, state): &(SalvagedLog, State), end: Offset, what: &str) {
     assert_eq!(salvaged.end, end, "{what}");
     let kept: Vec<Vec<u8>> =
-        rig.batches.iter().take_while(|batch| Header::read(batch).unwrap().base_offset < end).cloned().collect();
+        rig.batches.iter().take_while(|batch| BatchHeader::read(batch).unwrap().base_offset < end).cloned().collect();
     assert_eq!(split(&read_all(&salvaged.reader, end)), kept, "{what}");
     let mut right = State::new();
     let aborted: Vec<_> =
-        kept.iter().filter_map(|batch| right.batch(&Header::read(batch).unwrap(), Some(batch))).collect();
+        kept.iter().filter_map(|batch| right.batch(&BatchHeader::read(batch).unwrap(), Some(batch))).collect();
     assert_eq!(state.0.snapshot(), right.0.snapshot(), "T-714: {what}");
     assert_eq!(state.0.first_unstable(), right.0.first_unstable(), "T-501: {what}");
     for from in (0..end).step_by(13) {
@@ -59,15 +59,15 @@ fn every_batch_may_be_the_damaged_one_c_70_d() {
         log_start: 0,
         clean: false,
         proven_end: rig.log.next_offset(),
-        tail: Tail::MayBeTorn,
+        tail: CrashTail::MayBeTorn,
         starts: &ANY,
     };
     let segments = rig.log.extents();
     for (at, batch) in rig.batches.iter().enumerate().take(last) {
-        let offset = Header::read(batch).unwrap().base_offset;
+        let offset = BatchHeader::read(batch).unwrap().base_offset;
         let base = segments.iter().rev().find(|segment| segment.base <= offset).unwrap().base;
         let position: usize = (rig.batches.iter().take(at))
-            .filter(|before| Header::read(before).unwrap().base_offset >= base)
+            .filter(|before| BatchHeader::read(before).unwrap().base_offset >= base)
             .map(Vec::len)
             .sum();
         // Any header scan detects a change of byte 16, but only the checksum detects one of byte 40.
@@ -96,7 +96,7 @@ fn every_batch_may_be_the_damaged_one_c_70_d() {
 
 /// The batches that begin below an offset.
 fn bytes_below(rig: &Rig, end: Offset) -> Vec<u8> {
-    let below = rig.batches.iter().take_while(|batch| Header::read(batch).unwrap().base_offset < end);
+    let below = rig.batches.iter().take_while(|batch| BatchHeader::read(batch).unwrap().base_offset < end);
     below.flatten().copied().collect()
 }
 
@@ -110,10 +110,11 @@ fn a_segment_that_is_missing_or_short_is_damage_below_the_recovery_point_too_c_7
     assert!(segments.len() > 6);
     for clean in [true, false] {
         let facts =
-            LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
+            LogFacts { point: rig.point, log_start: 0, clean, proven_end: 0, tail: CrashTail::MayBeTorn, starts: &ANY };
         for (at, segment) in segments.iter().enumerate() {
             let path = log_name(segment.base);
-            let last_batch = rig.batches.iter().rfind(|batch| Header::read(batch).unwrap().base_offset < segment.end);
+            let last_batch =
+                rig.batches.iter().rfind(|batch| BatchHeader::read(batch).unwrap().base_offset < segment.end);
             let last_bytes = last_batch.unwrap().len();
             for (what, take) in [("missing", usize::MAX), ("one byte short", 1), ("one batch short", last_bytes)] {
                 let disk = crashed(&rig);

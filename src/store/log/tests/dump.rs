@@ -17,7 +17,14 @@ fn a_directory_for_kafkas_tools() {
 
     // The process crashes and its last write is torn.
     let (facts, kept) = (
-        LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY },
+        LogFacts {
+            point: rig.point,
+            log_start: 0,
+            clean: false,
+            proven_end: 0,
+            tail: CrashTail::MayBeTorn,
+            starts: &ANY,
+        },
         rig.log.next_offset(),
     );
     rig.append_data(3, 100, None);
@@ -34,8 +41,14 @@ fn a_directory_for_kafkas_tools() {
     assert_eq!(split(&read_all(&rig.log.reader(), rig.log.next_offset())), rig.batches);
     let snapshot = rig.state.0.snapshot();
     let point = rig.log.close(&snapshot).unwrap();
-    let facts =
-        LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
+    let facts = LogFacts {
+        point: Some(point),
+        log_start: 0,
+        clean: true,
+        proven_end: 0,
+        tail: CrashTail::MayBeTorn,
+        starts: &ANY,
+    };
     let (log, _) = Log::open(disk, Path::new(DIR), SETTINGS, facts, &mut State::new()).unwrap();
     assert_eq!(split(&read_all(&log.reader(), log.next_offset())), rig.batches);
     let list = log.reader().aborted(0, log.next_offset(), ReadMode::Block).unwrap().unwrap();
@@ -51,7 +64,7 @@ fn a_compacted_directory_for_kafkas_tools() {
     let mut log = compact::Compacted::on(Rig { log, ..Rig::new() });
     compact::history(16).iter().chain(&[compact::Act::Compact(1 << 16)]).for_each(|act| log.play(act));
     let batches = split(&read_all(&log.rig.log.reader(), log.rig.log.next_offset()));
-    let headers: Vec<Header> = batches.iter().map(|batch| Header::read(batch).unwrap()).collect();
+    let headers: Vec<BatchHeader> = batches.iter().map(|batch| BatchHeader::read(batch).unwrap()).collect();
     assert!(headers.iter().any(|header| header.count == 0));
     assert!(headers.iter().any(|header| header.has_delete_horizon() && header.is_control()));
     assert!(headers.iter().any(|header| header.has_delete_horizon() && !header.is_control()));
@@ -62,7 +75,7 @@ fn a_compacted_directory_for_kafkas_tools() {
 /// Writes a log with the gap of a restore, which is wider than an index can reach.
 #[test]
 fn a_restored_directory_for_kafkas_tools() {
-    use oncelog_engine::batch::marker::{self, Marker};
+    use oncelog_engine::batch::marker::{self, TxnMarker};
     use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap};
 
     let temporary = tempfile::tempdir().unwrap();
@@ -74,7 +87,7 @@ fn a_restored_directory_for_kafkas_tools() {
     let gap = RestoreGap { start: rig.log.next_offset(), marker: 20_000_000_000, note: 1, kind: GapKind::Open };
     rig.log.leave_gap(gap, 2, 0).unwrap();
     let producer = oncelog_engine::Producer { id: 99, epoch: 0 };
-    let ending = Marker { producer, outcome: oncelog_engine::Outcome::Abort, coordinator_epoch: 2 };
+    let ending = TxnMarker { producer, outcome: oncelog_engine::Outcome::Abort, coordinator_epoch: 2 };
     let ending = marker::write(&ending, gap.marker, 2, 1_000_000, false);
     rig.log.append(&[ending], 0).unwrap();
     let batches = split(&read_all(&rig.log.reader(), rig.log.next_offset()));

@@ -3,7 +3,7 @@
 use super::compact::{Act, Compacted};
 use super::*;
 use crate::disk::Disk;
-use crate::faults::{DiskFault, Operation, Rule};
+use crate::faults::{DiskFault, DiskFaultRule, Operation};
 
 /// The logs to damage, with the offset of each of their batches.
 struct Sample {
@@ -74,18 +74,18 @@ impl Sample {
     fn from(&self, from: Offset) -> Vec<u8> {
         self.batches
             .iter()
-            .filter(|batch| Header::read(batch).unwrap().last_offset() >= from)
+            .filter(|batch| BatchHeader::read(batch).unwrap().last_offset() >= from)
             .flatten()
             .copied()
             .collect()
     }
 
     /// Calls `check` for some bits of each batch, with the offsets of that batch. They include all that no checksum covers.
-    fn each_batch_flip(&self, mut check: impl FnMut(&dyn Fn(&MemDisk), Header, String)) {
+    fn each_batch_flip(&self, mut check: impl FnMut(&dyn Fn(&MemDisk), BatchHeader, String)) {
         for path in paths(&self.disk, ".log") {
             let mut pos = 0;
             for batch in split(&self.disk.content(&path).unwrap()) {
-                let header = Header::read(&batch).unwrap();
+                let header = BatchHeader::read(&batch).unwrap();
                 let turn = usize::try_from(header.base_offset).unwrap();
                 // The low bits of a number give the values that look most plausible.
                 let low = [7, 11, 15, 26, 60].into_iter().flat_map(|byte| byte * 8..byte * 8 + 4);
@@ -130,7 +130,7 @@ fn consume(reader: &LogReader, mut from: Offset, end: Offset) -> (Vec<u8>, bool)
     (all, false)
 }
 
-fn scrub(mut scrub: Scrub) -> Result<u64, StoreError> {
+fn scrub(mut scrub: SegmentScrub) -> Result<u64, StoreError> {
     std::iter::from_fn(|| scrub.step(500).transpose()).sum()
 }
 
@@ -189,8 +189,9 @@ fn damage_before_a_marker_does_not_make_startup_forget_its_abort() {
 #[test]
 fn the_scrub_finds_every_flipped_bit_and_nothing_else() {
     for sample in [Sample::plain(), Sample::compacted()] {
-        let unopened =
-            |disk: &MemDisk| scrub(Scrub::of_unopened(Arc::new(disk.clone()), Path::new(DIR), &sample.facts(), 0)?);
+        let unopened = |disk: &MemDisk| {
+            scrub(SegmentScrub::of_unopened(Arc::new(disk.clone()), Path::new(DIR), &sample.facts(), 0)?)
+        };
         assert_eq!(unopened(&sample.disk).unwrap(), sample.from(0).len() as u64);
         sample.each_batch_flip(|change, _, what| {
             let disk = sample.disk.killed();
@@ -214,12 +215,12 @@ fn retention_between_two_steps_of_the_scrub_is_not_damage() {
     for steps in 1..=3 {
         let sample = Sample::plain();
         let (mut log, ..) = open(&sample.disk, sample.facts()).unwrap();
-        let (second, mut begun) = (log.extents()[1].base, Scrub::new(log.reader(), 0, sample.end));
+        let (second, mut begun) = (log.extents()[1].base, SegmentScrub::new(log.reader(), 0, sample.end));
         (0..steps).for_each(|_| assert!(begun.step(500).unwrap().is_some()));
         log.drop_below(second);
         log.unlink(1).unwrap();
         // A direct read opens the file by name, so it would fail now.
-        sample.disk.faults().add(Rule::always(Operation::Read, &format!("{:020}.log", 0), DiskFault::Io));
+        sample.disk.faults().add(DiskFaultRule::always(Operation::Read, &format!("{:020}.log", 0), DiskFault::Io));
         assert_eq!(scrub(begun).unwrap(), sample.from(second).len() as u64, "after {steps} steps");
     }
 }
@@ -325,7 +326,7 @@ fn a_file_that_vanishes_from_an_open_log_is_damage() {
         assert!(is_damage(reader.read(&request(base + 1, end)).err()), "a seek into {base}");
         assert!(is_damage(reader.heads(&(0..end), usize::MAX).err()), "the console at {base}");
         assert!(is_damage(reader.offset_for_timestamp(1001 + base, base..end, CodecBudget::INLINE).err()), "{base}");
-        assert!(is_damage(scrub(Scrub::new(reader, 0, end)).err()), "the scrub at {base}");
+        assert!(is_damage(scrub(SegmentScrub::new(reader, 0, end)).err()), "the scrub at {base}");
     }
     for path in paths(&sample.disk, ".txnindex") {
         let (reader, end) = sample.changed(When::Running, |disk| disk.remove(&path).unwrap());
@@ -361,10 +362,10 @@ fn the_next_run_is_verified_ahead_unless_it_is_damaged() {
         flipped.into_iter().for_each(|byte| flip(&disk, &paths(&disk, ".log")[0], byte * 8));
         let reader = open(&disk, clean_facts(Some(point))).unwrap().0.reader();
         let first = LogRead { max_bytes: VALUE_BYTES + 1000, ..request(0, 4) };
-        let Ok(Selection::Extent(run)) = reader.select(&first) else { panic!("the first run is sound") };
+        let Ok(BatchSelection::Extent(run)) = reader.select(&first) else { panic!("the first run is sound") };
         let (_, next) = run.unverified_next().unwrap();
         let is_ready =
-            || matches!(reader.select(&LogRead { mode: ReadMode::NoWait, ..next }), Ok(Selection::Extent(_)));
+            || matches!(reader.select(&LogRead { mode: ReadMode::NoWait, ..next }), Ok(BatchSelection::Extent(_)));
         assert!(next.from == 1 && !is_ready());
         reader.verify_ahead(&next).unwrap();
         assert_eq!(is_ready(), flipped.is_none(), "{flipped:?}");

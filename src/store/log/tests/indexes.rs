@@ -1,6 +1,6 @@
 //! Readers get the same results if any file other than a segment is lost or wrong.
 
-use oncelog_engine::log::Entry as EntryBytes;
+use oncelog_engine::log::IndexEntry as EntryBytes;
 use oncelog_engine::log::segments::{FileKind, file_name, parse_file_name};
 
 use super::*;
@@ -49,8 +49,14 @@ fn an_index_entry_that_points_past_its_segment_hides_no_records() {
     let mut rig = Rig::new();
     busy(&mut rig, 100, 31);
     let (disk, _, _, point) = rig.close();
-    let facts =
-        LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
+    let facts = LogFacts {
+        point: Some(point),
+        log_start: 0,
+        clean: true,
+        proven_end: 0,
+        tail: CrashTail::MayBeTorn,
+        starts: &ANY,
+    };
     let answered = || {
         let (log, _, state) = open(&disk.crash(PowerCut::LoseNothing), facts).unwrap();
         observe(&log, &state)
@@ -75,8 +81,14 @@ fn any_file_but_a_segment_may_be_lost_or_wrong_c_70_e_f() {
         disk.content(&Path::new(DIR).join(of)).unwrap()
     };
     for clean in [true, false] {
-        let facts =
-            LogFacts { point: Some(point), log_start: 0, clean, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
+        let facts = LogFacts {
+            point: Some(point),
+            log_start: 0,
+            clean,
+            proven_end: 0,
+            tail: CrashTail::MayBeTorn,
+            starts: &ANY,
+        };
         let fresh = || disk.crash(PowerCut::LoseNothing);
         let (log, opened, state) = open(&fresh(), facts).unwrap();
         assert_eq!(opened.aborted, TxnIndexes::Intact, "nothing is wrong yet");
@@ -151,7 +163,8 @@ fn a_later_copy_opens_as_the_log_was_at_the_backup_point() {
             }
         }
         copy.damage(&Path::new(DIR).join(COUNTS_FILE), |bytes| *bytes = lists.counts().into_bytes()).unwrap();
-        let facts = LogFacts { point, log_start: 0, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
+        let facts =
+            LogFacts { point, log_start: 0, clean: false, proven_end: 0, tail: CrashTail::MayBeTorn, starts: &ANY };
         let (log, opened, state) = open(&copy, facts).unwrap();
         assert_eq!(opened.aborted, TxnIndexes::Intact, "seed {seed}: no rebuild was needed");
         assert_eq!(observe(&log, &state), right, "seed {seed}");
@@ -160,7 +173,7 @@ fn a_later_copy_opens_as_the_log_was_at_the_backup_point() {
 
 #[test]
 fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
-    use oncelog_engine::partition::Admission;
+    use oncelog_engine::partition::AdmittedBatch;
     for keep_snapshots in [true, false] {
         let mut rig = Rig::new();
         for _ in 0..9 {
@@ -175,13 +188,13 @@ fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
             }
         }
         let (_, _, mut state) = rig.reopened(&disk, 0).unwrap();
-        let sent: Vec<Header> = rig.batches.iter().map(|batch| Header::read(batch).unwrap()).collect();
-        let of_producer: Vec<&Header> = sent.iter().filter(|header| header.producer_id == 5).collect();
+        let sent: Vec<BatchHeader> = rig.batches.iter().map(|batch| BatchHeader::read(batch).unwrap()).collect();
+        let of_producer: Vec<&BatchHeader> = sent.iter().filter(|header| header.producer_id == 5).collect();
         for (at, header) in of_producer.iter().enumerate() {
-            let again = Header { attributes: header.attributes & !(1 << 4), ..**header };
+            let again = BatchHeader { attributes: header.attributes & !(1 << 4), ..**header };
             let admitted = state.0.admit(&again, None, oncelog_engine::partition::TxnProtocol::Classic, Now::default());
             if at + 5 >= of_producer.len() {
-                let original = matches!(admitted, Ok(Admission::Duplicate { base_offset, .. }) if base_offset == header.base_offset);
+                let original = matches!(admitted, Ok(AdmittedBatch::Duplicate { base_offset, .. }) if base_offset == header.base_offset);
                 assert!(original, "T-357, snapshots {keep_snapshots}, batch {at}: {admitted:?}");
             } else {
                 assert!(admitted.is_err(), "C-61: older than the last five: {admitted:?}");
@@ -209,7 +222,7 @@ fn past_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
         log_start: 0,
         clean: false,
         proven_end: rig.log.next_offset(),
-        tail: Tail::MayBeTorn,
+        tail: CrashTail::MayBeTorn,
         starts: &ANY,
     };
     (rig, facts)
@@ -250,7 +263,8 @@ fn rebuilt_transaction_indexes_are_written_only_with_a_recovery_point_t_513() {
         let (rig, facts) = past_its_snapshot(seed);
         let (disk, end) = (rig.disk.clone(), rig.log.next_offset());
         let path = Path::new(DIR).join(names(&disk).remove(0));
-        disk.damage(&path, |bytes: &mut Vec<u8>| bytes.truncate(bytes.len() - <Aborted as EntryBytes>::BYTES)).unwrap();
+        disk.damage(&path, |bytes: &mut Vec<u8>| bytes.truncate(bytes.len() - <AbortedTxn as EntryBytes>::BYTES))
+            .unwrap();
         let before: Vec<_> =
             names(&disk).iter().map(|name| disk.content(&Path::new(DIR).join(name)).unwrap()).collect();
         let (mut log, opened, state) = open(&disk, facts).unwrap();
@@ -290,7 +304,7 @@ fn a_damaged_log_with_short_indexes_exposes_no_aborted_records_c_70_t_513() {
             log_start: 0,
             clean: false,
             proven_end: rig.log.next_offset(),
-            tail: Tail::MayBeTorn,
+            tail: CrashTail::MayBeTorn,
             starts: &ANY,
         };
         assert!(open(&disk, facts).is_err());
@@ -321,7 +335,7 @@ fn opening_leaves_no_sealed_segment_open() {
             log_start: 0,
             clean: true,
             proven_end: 0,
-            tail: Tail::MayBeTorn,
+            tail: CrashTail::MayBeTorn,
             starts: &ANY,
         };
         let (log, opened, _) = open(&disk, facts).unwrap();
@@ -345,7 +359,7 @@ fn the_readable_prefix_of_a_damaged_log_survives_a_power_cut_c_70() {
         log_start: 0,
         clean: false,
         proven_end: rig.log.next_offset(),
-        tail: Tail::MayBeTorn,
+        tail: CrashTail::MayBeTorn,
         starts: &ANY,
     };
     let names = rig.disk.list(Path::new(DIR)).unwrap();

@@ -89,7 +89,7 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
         rig.append_data(1, 500, None);
     }
     let fenced =
-        marker::Marker { producer: Producer { id: 3, epoch: 1 }, outcome: Outcome::Abort, coordinator_epoch: 1 };
+        marker::TxnMarker { producer: Producer { id: 3, epoch: 1 }, outcome: Outcome::Abort, coordinator_epoch: 1 };
     let bytes = marker::write(&fenced, rig.log.next_offset(), rig.epoch, 5_000, false).to_vec();
     rig.append(bytes);
     rig.sync();
@@ -97,8 +97,14 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
     rig.log.drop_below(start);
     while rig.log.unlink(1).unwrap() == crate::log::FilesLeft::More {}
     let mut disk = rig.disk.crash(PowerCut::LoseNothing);
-    let mut facts =
-        LogFacts { point: None, log_start: start, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
+    let mut facts = LogFacts {
+        point: None,
+        log_start: start,
+        clean: false,
+        proven_end: 0,
+        tail: CrashTail::MayBeTorn,
+        starts: &ANY,
+    };
     for life in 0..3 {
         let (log, _, mut state) = open(&disk, facts).unwrap_or_else(|error| panic!("life {life}: {error}"));
         let mut late = header(1);

@@ -21,7 +21,7 @@ fn killed() -> (Rig, usize) {
 }
 
 /// Opens the log with a `meta.db` that knows the epochs up to 1, and 64.
-fn reopen(rig: &Rig, disk: &MemDisk, tail: Tail) -> Result<OpenReport, StoreError> {
+fn reopen(rig: &Rig, disk: &MemDisk, tail: CrashTail) -> Result<OpenReport, StoreError> {
     let starts = Incarnations::up_to(2).at(64);
     let facts = LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: 0, tail, starts: &starts };
     open(disk, facts).map(|(_, opened, _)| opened)
@@ -39,9 +39,9 @@ fn every_flipped_bit_is_damage_and_stays_damage_after_a_power_cut() {
             let mut damaged = [&whole[..], &next[..unfinished]].concat();
             damaged[bit / 8] ^= 1 << (bit % 8);
             disk.open(Path::new(LOG)).unwrap().write_at(&[std::io::IoSlice::new(&damaged)], 0).unwrap();
-            let first = reopen(&rig, &disk, Tail::AsWritten);
+            let first = reopen(&rig, &disk, CrashTail::AsWritten);
             let disk = disk.crash(PowerCut::LoseAll);
-            for found in [first, reopen(&rig, &disk, Tail::MayBeTorn)] {
+            for found in [first, reopen(&rig, &disk, CrashTail::MayBeTorn)] {
                 let is_damage = matches!(&found, Err(StoreError::Damaged(damage)) if damage.why.contains(LOG));
                 // A lower unknown epoch changes no record, so after a power cut it is no reason to refuse them.
                 let is_whole = found.as_ref().is_ok_and(|opened| opened.next_offset == rig.log.next_offset());
@@ -62,7 +62,7 @@ fn a_write_that_ends_anywhere_is_a_torn_tail() {
         disk.open(Path::new(LOG)).unwrap().truncate(length as u64).unwrap();
         let kept =
             (1..=rig.batches.len()).map(|count| rig.batches[..count].concat()).rfind(|kept| kept.len() <= length);
-        let opened = reopen(&rig, &disk, Tail::AsWritten).unwrap();
+        let opened = reopen(&rig, &disk, CrashTail::AsWritten).unwrap();
         assert_eq!(opened.torn.is_some(), kept.as_ref().unwrap().len() < length, "{length} bytes");
         assert_eq!(disk.content(Path::new(LOG)).ok(), kept, "{length} bytes");
     }
@@ -74,7 +74,7 @@ fn an_unfinished_batch_that_carries_a_valid_one_is_a_torn_tail() {
     let (mut outer, inner) = (rig.data(1, 500, 0, None), rig.data(1, 5, 0, None));
     outer[100..100 + inner.len()].copy_from_slice(&inner);
     rig.disk.damage(Path::new(LOG), |bytes| bytes.extend(&outer[..400])).unwrap();
-    assert_eq!(reopen(&rig, &rig.disk, Tail::AsWritten).unwrap().torn.map(|torn| torn.bytes), Some(400));
+    assert_eq!(reopen(&rig, &rig.disk, CrashTail::AsWritten).unwrap().torn.map(|torn| torn.bytes), Some(400));
 }
 
 #[test]
@@ -91,8 +91,8 @@ fn what_only_a_power_cut_can_leave_is_damage_after_a_kill() {
         let (mut rig, start) = killed();
         rig.sync();
         rig.disk.damage(Path::new(LOG), |bytes| change(bytes, start)).unwrap();
-        assert!(reopen(&rig, &rig.disk.killed(), Tail::MayBeTorn).unwrap().torn.is_some(), "{what}");
-        assert!(matches!(reopen(&rig, &rig.disk, Tail::AsWritten), Err(StoreError::Damaged(_))), "{what}");
+        assert!(reopen(&rig, &rig.disk.killed(), CrashTail::MayBeTorn).unwrap().torn.is_some(), "{what}");
+        assert!(matches!(reopen(&rig, &rig.disk, CrashTail::AsWritten), Err(StoreError::Damaged(_))), "{what}");
     }
 }
 
@@ -101,9 +101,9 @@ fn a_wrong_length_is_noticed_in_a_batch_that_is_longer_than_one_read() {
     for value_bytes in (0..16).map(|more| segment::WALK_BYTES - 60 + more).chain([3 * segment::WALK_BYTES]) {
         let (mut rig, _) = killed();
         let mut large = rig.data(1, value_bytes, 0, None);
-        let next = Header::read(&large).unwrap().next_offset().to_be_bytes();
+        let next = BatchHeader::read(&large).unwrap().next_offset().to_be_bytes();
         large[8] ^= 1;
         rig.disk.damage(Path::new(LOG), |bytes| bytes.extend(large.iter().chain(&next).chain(&[0, 0]))).unwrap();
-        assert!(matches!(reopen(&rig, &rig.disk, Tail::AsWritten), Err(StoreError::Damaged(_))), "{value_bytes}");
+        assert!(matches!(reopen(&rig, &rig.disk, CrashTail::AsWritten), Err(StoreError::Damaged(_))), "{value_bytes}");
     }
 }

@@ -1,6 +1,6 @@
 use super::*;
 use crate::disk::Disk;
-use crate::faults::{DiskFault, Operation, Rule};
+use crate::faults::{DiskFault, DiskFaultRule, Operation};
 use crate::mem_disk::PowerCut;
 
 fn names(disk: &MemDisk, dir: &str) -> Vec<String> {
@@ -22,7 +22,7 @@ fn a_new_log_is_durable_and_looks_like_kafkas() {
 #[test]
 fn a_new_log_needs_four_flushes() {
     let disk = MemDisk::default();
-    disk.faults().add(Rule { after: 4, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
+    disk.faults().add(DiskFaultRule { after: 4, ..DiskFaultRule::once(Operation::Sync, "", DiskFault::Io) });
     Log::create(Arc::new(disk), Path::new(DIR), TOPIC, 1, SETTINGS).unwrap();
 }
 
@@ -30,13 +30,21 @@ fn a_new_log_needs_four_flushes() {
 fn an_interrupted_creation_is_completed() {
     for seed in seeds(50) {
         let disk = MemDisk::default();
-        disk.faults().add(Rule { after: (seed % 4) as u32, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
+        disk.faults()
+            .add(DiskFaultRule { after: (seed % 4) as u32, ..DiskFaultRule::once(Operation::Sync, "", DiskFault::Io) });
         assert!(Log::create(Arc::new(disk.clone()), Path::new(DIR), TOPIC, 1, SETTINGS).is_err());
         let disk = disk.crash(PowerCut::Seed(seed));
         Log::create(Arc::new(disk.clone()), Path::new(DIR), TOPIC, 2, SETTINGS).unwrap();
         let (log, ..) = open(
             &disk,
-            LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY },
+            LogFacts {
+                point: None,
+                log_start: 0,
+                clean: false,
+                proven_end: 0,
+                tail: CrashTail::MayBeTorn,
+                starts: &ANY,
+            },
         )
         .unwrap();
         assert_eq!((log.next_offset(), log.leader_epoch()), (0, Some(2)), "seed {seed}");
@@ -53,8 +61,14 @@ fn startup_after_a_clean_shutdown_scans_nothing() {
     busy(&mut rig, 100, 2);
     let state = rig.state.0.snapshot();
     let (disk, batches, _, point) = rig.close();
-    let facts =
-        LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
+    let facts = LogFacts {
+        point: Some(point),
+        log_start: 0,
+        clean: true,
+        proven_end: 0,
+        tail: CrashTail::MayBeTorn,
+        starts: &ANY,
+    };
     let (mut log, opened, replayed) = open(&disk, facts).unwrap();
     assert_eq!((opened.scanned_bytes, opened.torn), (0, None));
     assert_eq!(replayed.0.snapshot(), state);
@@ -85,7 +99,7 @@ fn a_log_unused_since_a_crash_is_recovered_despite_a_clean_shutdown() {
             log_start: 0,
             clean: true,
             proven_end: 0,
-            tail: Tail::MayBeTorn,
+            tail: CrashTail::MayBeTorn,
             starts: &ANY,
         };
         let (mut log, ..) = open(&disk, facts).unwrap();
@@ -93,8 +107,11 @@ fn a_log_unused_since_a_crash_is_recovered_despite_a_clean_shutdown() {
             let mut front = header(4);
             front.base_offset = log.next_offset();
             front.leader_epoch = 2;
-            let payload =
-                encode(&(0..4).map(|_| Entry { value: Some(vec![b'v'; 90]), ..Entry::default() }).collect::<Vec<_>>());
+            let payload = encode(
+                &(0..4)
+                    .map(|_| SampleRecord { value: Some(vec![b'v'; 90]), ..SampleRecord::default() })
+                    .collect::<Vec<_>>(),
+            );
             log.append(&[assemble(&front, &payload)], 0).unwrap();
         }
         log.take_unsynced().unwrap().run().unwrap();
@@ -144,7 +161,7 @@ fn retention_removes_whole_segments() {
             log_start,
             clean: seed % 2 == 0,
             proven_end: end,
-            tail: Tail::MayBeTorn,
+            tail: CrashTail::MayBeTorn,
             starts: &ANY,
         };
         let (log, ..) = open(&disk, facts).unwrap();
@@ -164,8 +181,14 @@ fn the_recovery_point_may_be_in_a_deleted_segment() {
     let log_start = rig.log.extents().iter().find(|s| s.base > rig.point.unwrap().active_base).unwrap().base;
     remove_below(&mut rig, log_start);
     let end = rig.log.next_offset();
-    let facts =
-        LogFacts { point: rig.point, log_start, clean: false, proven_end: end, tail: Tail::MayBeTorn, starts: &ANY };
+    let facts = LogFacts {
+        point: rig.point,
+        log_start,
+        clean: false,
+        proven_end: end,
+        tail: CrashTail::MayBeTorn,
+        starts: &ANY,
+    };
     let (log, ..) = open(&rig.disk, facts).unwrap();
     assert_eq!((log.next_offset(), log.first_base()), (end, log_start));
     let missing = LogFacts { log_start: log_start - 1, ..facts };
@@ -179,7 +202,9 @@ fn a_deleted_directory_never_comes_back_under_its_name() {
         rig.append_data(1, 10, None);
         rig.sync();
         let reader = rig.log.reader();
-        rig.disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Remove, "-delete", DiskFault::Io) });
+        rig.disk
+            .faults()
+            .add(DiskFaultRule { after: 1, ..DiskFaultRule::once(Operation::Remove, "-delete", DiskFault::Io) });
         assert!(delete_dir(&rig.disk, Path::new(DIR), 255).is_err());
         assert_eq!(read_all(&reader, 1), rig.batches.concat());
         let disk = rig.disk.crash(PowerCut::Seed(seed));

@@ -4,8 +4,8 @@ use super::*;
 fn oracle(batches: &[Vec<u8>], from: Offset, limit: Offset) -> Option<&Vec<u8>> {
     batches
         .iter()
-        .find(|batch| Header::read(batch).unwrap().last_offset() >= from)
-        .filter(|batch| from < limit && Header::read(batch).unwrap().last_offset() < limit)
+        .find(|batch| BatchHeader::read(batch).unwrap().last_offset() >= from)
+        .filter(|batch| from < limit && BatchHeader::read(batch).unwrap().last_offset() < limit)
 }
 
 fn check_every_offset(log: &Log, batches: &[Vec<u8>], mode: ReadMode) -> usize {
@@ -17,7 +17,7 @@ fn check_every_offset(log: &Log, batches: &[Vec<u8>], mode: ReadMode) -> usize {
             ReadOutcome::Bytes { bytes, next_offset } => {
                 let wanted = oracle(batches, from, end).cloned().unwrap_or_default();
                 assert_eq!(bytes, wanted, "at {from}");
-                let next = Header::read(&wanted).map_or(from, |header| header.next_offset());
+                let next = BatchHeader::read(&wanted).map_or(from, |header| header.next_offset());
                 assert_eq!(next_offset, next, "at {from}");
             }
             ReadOutcome::WouldBlock if mode == ReadMode::NoWait => would_block += 1,
@@ -44,8 +44,14 @@ fn every_offset_with_and_without_indexes() {
     rig.write_recovery_point();
     check_every_offset(&rig.log, &rig.batches, ReadMode::Block);
     let (disk, batches, aborted, point) = rig.close();
-    let facts =
-        LogFacts { point: Some(point), log_start: 0, clean: true, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
+    let facts = LogFacts {
+        point: Some(point),
+        log_start: 0,
+        clean: true,
+        proven_end: 0,
+        tail: CrashTail::MayBeTorn,
+        starts: &ANY,
+    };
     let (log, opened, _) = open(&disk, facts).unwrap();
     assert_eq!((opened.scanned_bytes, opened.snapshot_at), (0, Some(log.next_offset())));
     let blocked = check_every_offset(&log, &batches, ReadMode::NoWait);
@@ -72,7 +78,7 @@ fn every_offset_with_and_without_indexes() {
     }
 }
 
-fn check_aborted(log: &Log, aborted: &[Aborted]) {
+fn check_aborted(log: &Log, aborted: &[AbortedTxn]) {
     let (reader, end) = (log.reader(), log.next_offset());
     for from in 0..end {
         for upper in [from + 1, from + 7, from + 50, end] {
@@ -101,7 +107,7 @@ fn aborted_lists_are_exact_wherever_the_entries_are() {
                 log_start: 0,
                 clean: true,
                 proven_end: 0,
-                tail: Tail::MayBeTorn,
+                tail: CrashTail::MayBeTorn,
                 starts: &ANY,
             },
         )

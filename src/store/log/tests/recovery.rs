@@ -1,4 +1,4 @@
-use oncelog_engine::log::scan::Verdict;
+use oncelog_engine::log::scan::TailVerdict;
 
 use super::*;
 use crate::disk::Disk;
@@ -22,7 +22,7 @@ fn grown(seed: u64) -> Rig {
 /// Checks that recovery keeps all but the last batch.
 fn check_cut(rig: &Rig, disk: &MemDisk, what: &str) {
     let kept = &rig.batches[..rig.batches.len() - 1];
-    let end = Header::read(&rig.batches[kept.len()]).unwrap().base_offset;
+    let end = BatchHeader::read(&rig.batches[kept.len()]).unwrap().base_offset;
     let (log, opened, _) = rig.reopened(disk, 0).unwrap();
     assert_eq!(opened.next_offset, end, "{what}");
     assert_eq!(read_all(&log.reader(), end), kept.concat(), "{what}");
@@ -37,7 +37,7 @@ fn a_torn_tail_at_every_cut() {
     let path = last_log(&rig);
     let whole = rig.disk.content(Path::new(&path)).unwrap();
     let last = rig.batches.last().unwrap();
-    let end = Header::read(last).unwrap().base_offset;
+    let end = BatchHeader::read(last).unwrap().base_offset;
     for missing in 1..=last.len() {
         let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(&path), |bytes| bytes.truncate(whole.len() - missing)).unwrap();
@@ -46,7 +46,7 @@ fn a_torn_tail_at_every_cut() {
         match opened.torn {
             None => assert_eq!(missing, last.len()),
             Some(torn) => {
-                assert_eq!((torn.verdict, torn.bytes), (Verdict::TornTail, (last.len() - missing) as u64));
+                assert_eq!((torn.verdict, torn.bytes), (TailVerdict::TornTail, (last.len() - missing) as u64));
                 let kept = disk.content(&torn.kept.unwrap()).unwrap();
                 assert_eq!(kept, last[..last.len() - missing]);
             }
@@ -91,7 +91,7 @@ fn a_hole_is_truncated_and_reported() {
     rig.disk.damage(Path::new(&last_log(&rig)), |bytes| bytes[2 * size..3 * size].fill(0)).unwrap();
     let (log, opened, _) = rig.reopened(&rig.disk, 2).unwrap();
     let torn = opened.torn.unwrap();
-    assert_eq!((torn.verdict, torn.position, opened.next_offset), (Verdict::Hole, 2 * size as u64, 2));
+    assert_eq!((torn.verdict, torn.position, opened.next_offset), (TailVerdict::Hole, 2 * size as u64, 2));
     assert_eq!(read_all(&log.reader(), 2), rig.batches[..2].concat());
 }
 
@@ -146,13 +146,13 @@ fn a_snapshot_that_is_not_valid_costs_a_longer_replay_only() {
 
 #[test]
 fn recovery_does_not_trust_the_page_cache() {
-    use crate::faults::{DiskFault, Operation, Rule};
+    use crate::faults::{DiskFault, DiskFaultRule, Operation};
     let mut rig = Rig::new();
     rig.append_data(1, 1000, None);
     rig.sync();
     rig.append_data(1, 1000, None);
     let job = rig.log.take_unsynced().unwrap();
-    rig.disk.faults().add(Rule::once(Operation::Sync, ".log", DiskFault::Io));
+    rig.disk.faults().add(DiskFaultRule::once(Operation::Sync, ".log", DiskFault::Io));
     assert!(job.run().is_err());
     // Only the process restarts, so the page cache still returns what was written.
     let (log, opened, _) = rig.reopened(&rig.disk, 1).unwrap();
@@ -186,7 +186,7 @@ fn one_batch_with_an_unknown_epoch_is_a_torn_tail_and_two_are_not() {
             log_start: 0,
             clean: false,
             proven_end: 1,
-            tail: Tail::MayBeTorn,
+            tail: CrashTail::MayBeTorn,
             starts: &starts,
         };
         let (log, opened, _) = open(&rig.disk, facts).unwrap();

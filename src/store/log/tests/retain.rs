@@ -1,12 +1,12 @@
-use oncelog_engine::log::{Retention, SegmentSpan};
+use oncelog_engine::log::{RetentionLimits, SegmentSpan};
 
 use super::*;
 use crate::disk::Disk;
-use crate::faults::{DiskFault, Operation, Rule};
+use crate::faults::{DiskFault, DiskFaultRule, Operation};
 use crate::mem_disk::PowerCut;
 
-fn by_age(age_ms: i64) -> Retention {
-    Retention { age_ms: Some(age_ms), bytes: None }
+fn by_age(age_ms: i64) -> RetentionLimits {
+    RetentionLimits { age_ms: Some(age_ms), bytes: None }
 }
 
 fn files(disk: &MemDisk, end: &str) -> Vec<String> {
@@ -68,7 +68,7 @@ fn a_clean_start_trusts_an_empty_active_segment() {
         log_start: end,
         clean: true,
         proven_end: end,
-        tail: Tail::MayBeTorn,
+        tail: CrashTail::MayBeTorn,
         starts: &ANY,
     };
     let (log, opened, _) = open(&disk, facts).unwrap();
@@ -79,12 +79,12 @@ fn a_clean_start_trusts_an_empty_active_segment() {
 fn a_roll_on_a_full_disk_creates_no_segment() {
     let mut rig = filled();
     let before = rig.log.extents();
-    rig.disk.faults().add(Rule::once(Operation::Create, ".log", DiskFault::NoSpace));
+    rig.disk.faults().add(DiskFaultRule::once(Operation::Create, ".log", DiskFault::NoSpace));
     assert!(matches!(rig.log.roll(0), Err(StoreError::Full(_))));
     assert_eq!(rig.log.extents(), before);
     rig.append_data(1, 10, None);
     rig.log.roll(0).unwrap();
-    rig.disk.faults().add(Rule::once(Operation::Sync, "", DiskFault::Io));
+    rig.disk.faults().add(DiskFaultRule::once(Operation::Sync, "", DiskFault::Io));
     rig.append_data(1, 10, None);
     assert!(matches!(rig.log.roll(0), Err(StoreError::Broken(_))), "P1");
 }
@@ -106,7 +106,7 @@ fn expiry_is_computed_from_the_time_indexes() {
         );
         assert_eq!(log.expired(&by_age(5_000), end, now).unwrap(), None, "{what}");
         assert_eq!(log.expired(&by_age(0), end, now + end).unwrap(), Some(end), "all of it, {what}");
-        let none = Retention { age_ms: None, bytes: Some(0) };
+        let none = RetentionLimits { age_ms: None, bytes: Some(0) };
         assert_eq!(log.reader().expired(&none, end, end, 0).unwrap(), Some(end), "through the reader, {what}");
     }
     rig.log.close_time_index();
@@ -123,7 +123,7 @@ fn a_date_in_the_future_does_not_keep_a_segment_for_ever() {
         let mut rig = Rig::new();
         for _ in 0..30 {
             let mut bytes = rig.data(5, 60, 0, None);
-            let mut front = Header::read(&bytes).unwrap();
+            let mut front = BatchHeader::read(&bytes).unwrap();
             (front.base_timestamp, front.max_timestamp) = (timestamp, timestamp);
             bytes = assemble(&front, &bytes[61..]);
             rig.append(bytes);
@@ -147,7 +147,7 @@ fn a_date_in_the_future_does_not_keep_a_segment_for_ever() {
 fn a_file_that_cannot_be_removed_is_left_to_the_next_opening() {
     let mut rig = filled();
     let log_start = rig.log.extents()[3].base;
-    rig.disk.faults().add(Rule::once(Operation::Remove, ".log", DiskFault::Io));
+    rig.disk.faults().add(DiskFaultRule::once(Operation::Remove, ".log", DiskFault::Io));
     assert_eq!(rig.log.drop_below(log_start).segments, 3);
     assert!(rig.log.unlink(2).is_err());
     assert_eq!(rig.log.unlink(1).unwrap(), FilesLeft::More, "the others are deleted");
@@ -158,7 +158,7 @@ fn a_file_that_cannot_be_removed_is_left_to_the_next_opening() {
         log_start,
         clean: false,
         proven_end: rig.log.next_offset(),
-        tail: Tail::MayBeTorn,
+        tail: CrashTail::MayBeTorn,
         starts: &ANY,
     };
     let (log, ..) = open(&rig.disk, facts).unwrap();

@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
-use oncelog_engine::log::Entry;
+use oncelog_engine::batch::BatchHeader;
+use oncelog_engine::log::IndexEntry;
 use oncelog_engine::log::segments::FileKind;
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::partition::AbortedTxn;
 
-use super::{Finding, OffsetEntry, TimeEntry};
+use super::{FileFinding, OffsetEntry, TimeEntry};
 use crate::StoreError;
 use crate::disk::File;
 use crate::log::segment::LogDir;
@@ -34,7 +34,7 @@ pub(super) struct IndexCursor<E> {
     given_up: bool,
 }
 
-impl<E: Entry> IndexCursor<E> {
+impl<E: IndexEntry> IndexCursor<E> {
     pub(super) fn open(location: &LogDir, base: Offset, kind: FileKind) -> Result<Self, StoreError> {
         let path = location.path(base, kind);
         let file = match location.disk.open(&path) {
@@ -77,13 +77,13 @@ impl<E: Entry> IndexCursor<E> {
         self.given_up = true;
     }
 
-    fn report_mismatch(&self, findings: &mut Vec<Finding>) {
+    fn report_mismatch(&self, findings: &mut Vec<FileFinding>) {
         let what = "the entry does not fit the segment";
-        findings.push(Finding::damage(self.path.clone(), Some(self.at), what));
+        findings.push(FileFinding::damage(self.path.clone(), Some(self.at), what));
     }
 
     /// Consumes the entries of one batch. `order` compares an entry's position with the batch, and `fits` validates it.
-    fn pass(&mut self, order: impl Fn(&E) -> Ordering, fits: impl Fn(&E) -> bool, findings: &mut Vec<Finding>) {
+    fn pass(&mut self, order: impl Fn(&E) -> Ordering, fits: impl Fn(&E) -> bool, findings: &mut Vec<FileFinding>) {
         while let Some(entry) = self.next {
             match order(&entry) {
                 Ordering::Greater => return,
@@ -102,12 +102,12 @@ impl<E: Entry> IndexCursor<E> {
 pub(super) struct IndexCursors {
     pub(super) offsets: IndexCursor<OffsetEntry>,
     pub(super) times: IndexCursor<TimeEntry>,
-    pub(super) aborted: IndexCursor<Aborted>,
+    pub(super) aborted: IndexCursor<AbortedTxn>,
 }
 
 impl IndexCursors {
     /// Checks the indexes against the next batch, which is at `pos`.
-    pub(super) fn pass(&mut self, header: &Header, pos: u64, findings: &mut Vec<Finding>) {
+    pub(super) fn pass(&mut self, header: &BatchHeader, pos: u64, findings: &mut Vec<FileFinding>) {
         let base = self.offsets.base;
         let last = header.last_offset();
         let at = |relative: i32| base.saturating_add(i64::from(relative));
@@ -129,11 +129,11 @@ impl IndexCursors {
     }
 
     /// Checks that the transaction index has an entry for the abort marker that was just passed.
-    pub(super) fn require_aborted(&mut self, aborted: &Aborted, findings: &mut Vec<Finding>) {
+    pub(super) fn require_aborted(&mut self, aborted: &AbortedTxn, findings: &mut Vec<FileFinding>) {
         let list = &mut self.aborted;
         if !list.given_up && list.last.is_none_or(|last| last.last_offset != aborted.last_offset) {
             let what = format!("lacks the aborted transaction that ends at offset {}", aborted.last_offset);
-            findings.push(Finding::damage(list.path.clone(), None, what));
+            findings.push(FileFinding::damage(list.path.clone(), None, what));
             list.give_up();
         }
     }
@@ -146,7 +146,7 @@ impl IndexCursors {
     }
 
     /// Reports the entries that remain after the last batch.
-    pub(super) fn finish(&self, findings: &mut Vec<Finding>) {
+    pub(super) fn finish(&self, findings: &mut Vec<FileFinding>) {
         if self.offsets.next.is_some() {
             self.offsets.report_mismatch(findings);
         }

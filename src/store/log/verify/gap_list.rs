@@ -4,7 +4,7 @@ use std::io;
 
 use oncelog_engine::Offset;
 use oncelog_engine::log::segments::FileKind;
-use oncelog_engine::log::{Entry, GapEntry};
+use oncelog_engine::log::{GapEntry, IndexEntry};
 
 use crate::StoreError;
 use crate::disk::read_file;

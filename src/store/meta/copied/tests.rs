@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, RowKey, RowValue};
 
-use super::super::{CoordinatorStore, Meta, read_cluster_id};
+use super::super::{CoordinatorStore, MetaDb, read_cluster_id};
 use super::*;
 use crate::os_disk::OsDisk;
 
 const WALL_MS: i64 = 1_767_225_600_000;
 
-fn open(root: &Path) -> Result<Meta, StoreError> {
+fn open(root: &Path) -> Result<MetaDb, StoreError> {
     let disk: Arc<dyn Disk> = Arc::new(OsDisk::new(root).unwrap());
-    Ok(Meta::open(&disk, root, "cluster", WALL_MS)?.0)
+    Ok(MetaDb::open(&disk, root, "cluster", WALL_MS)?.0)
 }
 
 /// Copies the named files one after the other.
@@ -170,7 +170,7 @@ fn a_copy_is_still_refused_after_a_deletion_has_raised_the_epoch() {
     let home = tempfile::tempdir().unwrap();
     let (data, copied) = (home.path().join("data"), home.path().join("copied"));
     let mut meta = open(&data).unwrap();
-    let mut rows = Rows::default();
+    let mut rows = ChangedRows::default();
     rows.put(RowKey::LeaderEpoch, Some(RowValue::LeaderEpoch(1 << 30)));
     meta.commit(&rows).unwrap();
     copy(&data, &copied, BOTH);

@@ -39,7 +39,7 @@ fn offset(part: i64, offset: i64) -> (RowKey, RowValue) {
 }
 
 /// Starts a store with every kind of row, and with enough of them for trees of two levels and for overflow pages.
-fn filled(root: &Path, journal_bytes: u64) -> (Meta, Journal) {
+fn filled(root: &Path, journal_bytes: u64) -> (MetaDb, Journal) {
     let (mut meta, OpenedJournal { mut journal, .. }) = start(root, journal_bytes).unwrap();
     let long = StoredOffset {
         last_move: Default::default(),
@@ -57,7 +57,7 @@ fn filled(root: &Path, journal_bytes: u64) -> (Meta, Journal) {
     (meta, journal)
 }
 
-fn state(meta: &Meta) -> String {
+fn state(meta: &MetaDb) -> String {
     let cluster: String = meta.db.query_row("SELECT cluster FROM boot", [], |row| row.get(0)).unwrap();
     format!("{cluster} {:?}", meta.load().unwrap())
 }
@@ -81,7 +81,7 @@ fn bits(content: &[u8], count: usize) -> Vec<usize> {
 }
 
 impl Saved {
-    fn new(journal_bytes: u64, end: impl FnOnce(Meta, Journal) -> String) -> Self {
+    fn new(journal_bytes: u64, end: impl FnOnce(MetaDb, Journal) -> String) -> Self {
         let root = directory();
         let (meta, journal) = filled(root.path(), journal_bytes);
         let state = end(meta, journal);
@@ -109,7 +109,7 @@ impl Saved {
 }
 
 /// Commits a few more offsets, as a broker that is then killed.
-fn go_on(mut meta: Meta, mut journal: Journal) -> String {
+fn go_on(mut meta: MetaDb, mut journal: Journal) -> String {
     for round in 0..6 {
         commit_through(&mut journal, &mut meta, &put([offset(7 * round, 2000)]));
     }
@@ -179,7 +179,7 @@ fn in_commits_that_the_journal_has_whether_they_are_settled_or_not() {
 fn in_commits_that_bypass_the_journal() {
     let saved = Saved::new(JOURNAL_BYTES, |mut meta, mut journal| {
         checkpoint(&meta.db, &*meta.disk, "TRUNCATE").unwrap();
-        let mut revoked = Rows::default();
+        let mut revoked = ChangedRows::default();
         revoked.put(access_rows()[1].0.clone(), None);
         assert!(commit_through(&mut journal, &mut meta, &revoked));
         state(&meta)

@@ -4,7 +4,7 @@ use oncelog_engine::coordinator::OffsetKey;
 use proptest::prelude::*;
 
 use super::*;
-use crate::Sizes;
+use crate::StoreSizes;
 use crate::disk::read_file;
 
 const JOURNAL_BYTES: u64 = 1 << 20;
@@ -12,14 +12,14 @@ const JOURNAL_BYTES: u64 = 1 << 20;
 /// A kind of change, two parts of its key, and whether it writes a row.
 type RowChange = (u8, i64, i64, bool);
 
-fn rows(changes: &[RowChange], order: u64, metadata_bytes: usize) -> Rows {
-    let mut rows = Rows::default();
+fn rows(changes: &[RowChange], order: u64, metadata_bytes: usize) -> ChangedRows {
+    let mut rows = ChangedRows::default();
     for &(kind, first, second, writes) in changes {
         let (name, part) = ("n".repeat(usize::try_from(first).unwrap()), PartitionId(second));
         let position = position(order.cast_signed(), &"m".repeat(metadata_bytes));
         let (key, value) = match kind {
             0 => {
-                let txn = Txn { updated_wall_ms: position.offset, ..txn(TxnState::Empty) };
+                let txn = TxnMetadata { updated_wall_ms: position.offset, ..txn(TxnState::Empty) };
                 (RowKey::Txn(name.into()), RowValue::Txn(txn))
             }
             1 => (RowKey::Client(name.into()), RowValue::Client(client(Some(&order.to_string()), None))),
@@ -86,17 +86,17 @@ fn a_small_commit_writes_one_page() {
         meta.commit(&rows(&[(0, 1, 0, true), (3, 1, 0, true), (4, 1, 0, true)], order, 0)).unwrap();
         (meta.wal_bytes().unwrap() - before) / (1024 + 24)
     };
-    let pages: Vec<u64> = (0..=2 * Sizes::REAL.recent_slots as u64).map(&mut pages_of_commit).collect();
+    let pages: Vec<u64> = (0..=2 * StoreSizes::REAL.recent_slots as u64).map(&mut pages_of_commit).collect();
     // The first commits create the slots, and the next one folds them.
-    assert_eq!(pages[Sizes::REAL.recent_slots + 1..], [1; Sizes::REAL.recent_slots]);
+    assert_eq!(pages[StoreSizes::REAL.recent_slots + 1..], [1; StoreSizes::REAL.recent_slots]);
 }
 
 #[test]
 fn a_fold_that_finds_the_disk_full_loses_nothing() {
     let root = flips::directory();
     let (mut meta, _) = start(root.path(), JOURNAL_BYTES).unwrap();
-    let commit = |meta: &mut Meta, part| meta.commit(&rows(&[(3, 1, part, true)], 1, 500));
-    let slots = i64::try_from(Sizes::REAL.recent_slots).unwrap();
+    let commit = |meta: &mut MetaDb, part| meta.commit(&rows(&[(3, 1, part, true)], 1, 500));
+    let slots = i64::try_from(StoreSizes::REAL.recent_slots).unwrap();
     assert!((0..slots).all(|part| commit(&mut meta, part).is_ok()));
     meta.db.pragma_update(None, "max_page_count", 1).unwrap();
     assert!(matches!(commit(&mut meta, slots), Err(StoreError::Full(_))));

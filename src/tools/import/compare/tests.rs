@@ -1,5 +1,5 @@
-use oncelog_engine::batch::build::{self, Record};
-use oncelog_engine::batch::marker::{self, Marker};
+use oncelog_engine::batch::build::{self, RecordToWrite};
+use oncelog_engine::batch::marker::{self, TxnMarker};
 use oncelog_engine::batch::patch;
 use oncelog_engine::batch::remains::gap;
 use oncelog_engine::{Outcome, Producer};
@@ -10,13 +10,13 @@ use super::*;
 const END: Offset = 10;
 
 fn read(bytes: Vec<u8>) -> Batch {
-    (Header::read(&bytes).unwrap(), bytes.into())
+    (BatchHeader::read(&bytes).unwrap(), bytes.into())
 }
 
 /// A batch with a record at each of these offsets, after `change` has seen it.
-fn changed(offsets: Range<Offset>, change: impl FnOnce(&mut build::Batch)) -> Batch {
-    let records = offsets.clone().map(|offset| Record::from(format!("value {offset}"))).collect();
-    let mut batch = build::Batch { producer: (7, 0, 0), transactional: true, wall_ms: 1_000, records };
+fn changed(offsets: Range<Offset>, change: impl FnOnce(&mut build::BatchToWrite)) -> Batch {
+    let records = offsets.clone().map(|offset| RecordToWrite::from(format!("value {offset}"))).collect();
+    let mut batch = build::BatchToWrite { producer: (7, 0, 0), transactional: true, wall_ms: 1_000, records };
     change(&mut batch);
     let mut bytes = batch.encode().unwrap().to_vec();
     patch(&mut bytes, offsets.start, 0);
@@ -28,7 +28,7 @@ fn whole(offsets: Range<Offset>) -> Batch {
 }
 
 fn ended(offset: Offset, outcome: Outcome) -> Batch {
-    let marker = Marker { producer: Producer { id: 7, epoch: 0 }, outcome, coordinator_epoch: 0 };
+    let marker = TxnMarker { producer: Producer { id: 7, epoch: 0 }, outcome, coordinator_epoch: 0 };
     read(marker::write(&marker, offset, 0, 1_000, false).to_vec())
 }
 
@@ -46,7 +46,7 @@ fn compared(source: &[Batch], copy: &[Batch], from: Offset, compacted_end: Offse
 
 #[test]
 fn every_part_of_a_record_is_compared() {
-    type Change = fn(&mut build::Batch);
+    type Change = fn(&mut build::BatchToWrite);
     let source = [whole(0..4), whole(4..6), ended(6, Outcome::Commit)];
     let cases: [(Change, &[(Offset, Difference)]); 8] = [
         (|_| {}, &[]),

@@ -1,6 +1,6 @@
 //! The shapes of the requests of share groups.
 
-use super::{BYTE, Field, INT, INTS, Kind, LONG, Shape, TEXT, TEXTS, UUID, list, shape};
+use super::{BYTE, FieldKind, INT, INTS, LONG, Shape, ShapeField, TEXT, TEXTS, UUID, list, shape};
 
 // Group, member and its epoch, rack, names of topics.
 pub(super) const SHARE_GROUP_HEARTBEAT: Shape = shape(&[TEXT, TEXT, INT, TEXT.nullable(), TEXTS.nullable()]);
@@ -30,7 +30,7 @@ pub(super) const SHARE_ACKNOWLEDGE: Shape =
 const ACKNOWLEDGED_TOPIC: Shape = shape(&[UUID, list(&ACKNOWLEDGED_PARTITION)]);
 const ACKNOWLEDGED_PARTITION: Shape = shape(&[INT, list(&ACKNOWLEDGMENTS)]);
 // First and last offset, verdicts.
-const ACKNOWLEDGMENTS: Shape = shape(&[LONG, LONG, Field::of(Kind::FixedList(1))]);
+const ACKNOWLEDGMENTS: Shape = shape(&[LONG, LONG, ShapeField::of(FieldKind::FixedList(1))]);
 
 pub(super) const DESCRIBE_SHARE_GROUP_OFFSETS: Shape = shape(&[list(&DESCRIBED_GROUP)]);
 const DESCRIBED_GROUP: Shape = shape(&[TEXT, list(&DESCRIBED_TOPIC).nullable()]);

@@ -1,6 +1,6 @@
 //! The shapes of the requests of streams groups. Their fields are in the order of the codec's structs.
 
-use super::{BYTE, Field, INT, INTS, Kind, LONG, SHORT, Shape, TEXT, TEXTS, list, shape};
+use super::{BYTE, FieldKind, INT, INTS, LONG, SHORT, Shape, ShapeField, TEXT, TEXTS, list, shape};
 
 pub(super) const STREAMS_GROUP_HEARTBEAT: Shape = shape(&[
     TEXT,
@@ -10,12 +10,12 @@ pub(super) const STREAMS_GROUP_HEARTBEAT: Shape = shape(&[
     TEXT.nullable(),
     TEXT.nullable(),
     INT,
-    Field::of(Kind::Maybe(&TOPOLOGY)),
+    ShapeField::of(FieldKind::Maybe(&TOPOLOGY)),
     list(&TASK_IDS).nullable(),
     list(&TASK_IDS).nullable(),
     list(&TASK_IDS).nullable(),
     TEXT.nullable(),
-    Field::of(Kind::Maybe(&ENDPOINT)),
+    ShapeField::of(FieldKind::Maybe(&ENDPOINT)),
     list(&KEY_VALUE).nullable(),
     list(&TASK_OFFSET).nullable(),
     list(&TASK_OFFSET).nullable(),
@@ -30,6 +30,6 @@ const KEY_VALUE: Shape = shape(&[TEXT, TEXT]);
 const ENDPOINT: Shape = shape(&[TEXT, SHORT]);
 const TASK_IDS: Shape = shape(&[TEXT, INTS]);
 const TASK_OFFSET: Shape = shape(&[TEXT, INT, LONG]);
-const SHORTS: Field = Field::of(Kind::FixedList(2));
+const SHORTS: ShapeField = ShapeField::of(FieldKind::FixedList(2));
 
 pub(super) const STREAMS_GROUP_DESCRIBE: Shape = shape(&[TEXTS, BYTE, BYTE.since(1)]);

@@ -1,6 +1,6 @@
 //! The shapes of the requests for security, cluster administration and unsupported features.
 
-use super::{BLOB, BYTE, Field, INT, INTS, Kind, LONG, SHORT, Shape, TEXT, TEXTS, UUID, list, shape};
+use super::{BLOB, BYTE, FieldKind, INT, INTS, LONG, SHORT, Shape, ShapeField, TEXT, TEXTS, UUID, list, shape};
 
 // Mechanism.
 pub(super) const SASL_HANDSHAKE: Shape = shape(&[TEXT]);
@@ -95,10 +95,10 @@ pub(super) const CONSUMER_GROUP_DESCRIBE: Shape = shape(&[TEXTS, BYTE]);
 
 // Resource types.
 pub(super) const LIST_CONFIG_RESOURCES: Shape = shape(&[BYTES.since(1)]);
-const BYTES: Field = Field::of(Kind::FixedList(1));
+const BYTES: ShapeField = ShapeField::of(FieldKind::FixedList(1));
 
 // Topics, partition limit, cursor.
 pub(super) const DESCRIBE_TOPIC_PARTITIONS: Shape =
-    shape(&[list(&USER), INT, Field::of(Kind::Maybe(&TOPIC_PARTITIONS_CURSOR)).nullable()]);
+    shape(&[list(&USER), INT, ShapeField::of(FieldKind::Maybe(&TOPIC_PARTITIONS_CURSOR)).nullable()]);
 // Topic, partition.
 const TOPIC_PARTITIONS_CURSOR: Shape = shape(&[TEXT, INT]);

@@ -3,9 +3,9 @@
 use std::io::Write;
 use std::sync::Arc;
 
-use oncelog_cluster::backend::{Objects, SharedJournal};
+use oncelog_cluster::backend::{BucketObjects, SharedJournal};
 use oncelog_cluster::memory::{BucketFault, MemObjects};
-use oncelog_cluster::{Claimed, Follower, inspect_replica};
+use oncelog_cluster::{ClaimResult, JournalFollower, inspect_replica};
 use oncelog_config::Config;
 use oncelog_runtime::cluster::BucketProbe;
 use oncelog_test_support::child::{eventually, until};
@@ -35,7 +35,7 @@ fn a_follower_from_before_the_first_checkpoint_claims_without_the_bucket() {
         let objects = if is_same_bucket { broker.back_ends.objects.clone() } else { MemObjects::default() };
         let own = MemBackEnds { objects, ..broker.back_ends.clone() };
         let dir = TempDir::new().unwrap();
-        let mut follower = Box::new(Follower::join(&own.setup(&dir)).unwrap());
+        let mut follower = Box::new(JournalFollower::join(&own.setup(&dir)).unwrap());
 
         // A single checkpoint trims no frame that the follower has yet to read.
         broker.start_again(|_| {});
@@ -52,7 +52,7 @@ fn a_follower_from_before_the_first_checkpoint_claims_without_the_bucket() {
             probe.step();
         }
         own.objects.set_away(true);
-        assert_eq!(matches!(follower.claim().unwrap(), Claimed::Won(_)), leads, "{what}");
+        assert_eq!(matches!(follower.claim().unwrap(), ClaimResult::Won(_)), leads, "{what}");
     }
 }
 
@@ -78,7 +78,7 @@ fn only_another_cluster_in_the_prefix_blocks_a_restore() {
         let restored = run(&back_ends, FORCED);
         if is_restored {
             assert_eq!(restored.unwrap().cluster_id, id);
-            Follower::join(&back_ends.setup(&TempDir::new().unwrap())).unwrap();
+            JournalFollower::join(&back_ends.setup(&TempDir::new().unwrap())).unwrap();
         } else {
             let mut names = [id.as_str(), "other"];
             names.sort_unstable();
@@ -109,7 +109,11 @@ fn only_the_objects_of_a_cluster_keep_a_new_one_out_of_the_prefix() {
         back_ends.objects.put(&stray, content.into()).unwrap();
         // The second broker finds the cluster in the database, and nothing of it in the bucket yet.
         for _ in 0..2 {
-            assert_eq!(Follower::join(&back_ends.setup(&TempDir::new().unwrap())).is_ok(), is_founded, "{stray}");
+            assert_eq!(
+                JournalFollower::join(&back_ends.setup(&TempDir::new().unwrap())).is_ok(),
+                is_founded,
+                "{stray}"
+            );
         }
     }
 }

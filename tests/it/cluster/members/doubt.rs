@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::{Objects, SharedJournal};
-use oncelog_cluster::members::Description;
+use oncelog_cluster::backend::{BucketObjects, SharedJournal};
+use oncelog_cluster::members::BrokerDescription;
 use oncelog_cluster::{Bucket, ClusterDisk, RestoreRequest, leave};
 use oncelog_config::{Config, DatabaseReplication};
 use oncelog_server::BackEnds;
@@ -262,7 +262,7 @@ fn a_possible_loss_is_reported_for_a_day_after_the_take_over() {
         end(&mut broker);
         broker.start_again(|parts| parts.clock = Clock::manual(began_ms + hour * HOUR_MS));
         let roster = broker.back_ends.journal.clone().announce(None, false).unwrap();
-        let loss = Description::all(&roster)[0].condition.possible_loss;
+        let loss = BrokerDescription::all(&roster)[0].condition.possible_loss;
         let hours = loss.map(|loss| [loss.since_wall_ms, loss.found_wall_ms].map(|ms| (ms - began_ms) / HOUR_MS));
         assert_eq!(hours, expected, "hour {hour}");
         assert_eq!(metric(broker.admin(), POSSIBLE_LOSS) > 0.0, expected.is_some(), "hour {hour}");

@@ -11,9 +11,9 @@ use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::{
     JoinGroupRequest, ListGroupsRequest, ListTransactionsRequest, MetadataRequest, SyncGroupRequest,
 };
-use oncelog_cluster::backend::{Listed, Objects, Unavailable};
+use oncelog_cluster::backend::{BucketObjects, ListedObject, Unavailable};
 use oncelog_cluster::memory::MemObjects;
-use oncelog_cluster::{Checkpoint, export};
+use oncelog_cluster::{CheckpointRun, export};
 use oncelog_config::{Config, DeclaredAcl, DeclaredUser, Secret};
 use oncelog_server::BackEnds;
 use oncelog_test_support::child::side_by_side;
@@ -131,7 +131,7 @@ fn followers_wait_for_a_large_entry() {
     let follower = follower_on(&leader, 2, leader.back_ends.connect(), |config| config.cluster.lease_ms = 4_000);
     let (release, released) = channel::<()>();
     let released = Mutex::new(released);
-    let hold = move |row: &oncelog_cluster::backend::Row| {
+    let hold = move |row: &oncelog_cluster::backend::FrameRow| {
         if row.body.len() > 10 << 20 {
             _ = released.lock().recv();
         }
@@ -271,7 +271,7 @@ impl Link {
     }
 }
 
-impl Objects for Link {
+impl BucketObjects for Link {
     fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
         self.bucket(true)?.put(name, bytes)
     }
@@ -280,7 +280,7 @@ impl Objects for Link {
         self.bucket(false)?.get(name, range)
     }
 
-    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+    fn list(&self, folder: &str) -> Result<Vec<ListedObject>, Unavailable> {
         self.bucket(false)?.list(folder)
     }
 
@@ -321,7 +321,7 @@ fn a_leader_that_alone_has_lost_the_bucket_hands_over_to_a_follower_that_has_it(
 fn an_export_refuses_a_database_that_the_journal_has_left() {
     let mut leader = leader(|config| config.cluster.checkpoint_interval_ms = 3_600_000);
     let writer = Arc::clone(&leader.running().broker.leadership().unwrap().writer);
-    let mut checkpoint = Checkpoint::begin(&writer).unwrap();
+    let mut checkpoint = CheckpointRun::begin(&writer).unwrap();
     while checkpoint.step(&writer).unwrap().is_none() {}
     drop(writer);
     let old = crate::cluster::MemBackEnds { journal: leader.back_ends.journal.fork(), ..leader.back_ends.clone() };

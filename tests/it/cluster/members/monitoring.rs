@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use oncelog_cluster::backend::{Listed, Objects, Unavailable};
+use oncelog_cluster::backend::{BucketObjects, ListedObject, Unavailable};
 use oncelog_cluster::memory::MemObjects;
 use parking_lot::RwLock;
 
@@ -15,7 +15,7 @@ use crate::raw::txn::Member;
 /// Each read takes 5 s while the test holds the lock.
 struct SlowBucket(MemObjects, Arc<RwLock<()>>);
 
-impl Objects for SlowBucket {
+impl BucketObjects for SlowBucket {
     fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, Unavailable> {
         drop(self.1.try_read_for(Duration::from_secs(5)));
         self.0.get(name, range)
@@ -25,7 +25,7 @@ impl Objects for SlowBucket {
         self.0.put(name, bytes)
     }
 
-    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+    fn list(&self, folder: &str) -> Result<Vec<ListedObject>, Unavailable> {
         self.0.list(folder)
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::{HeartbeatRequest, MetadataRequest, OffsetFetchRequest, ProduceRequest};
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::{MEMBER_MS, Row};
+use oncelog_cluster::backend::{FrameRow, MEMBER_MS};
 use oncelog_config::Config;
 use oncelog_server::BackEnds;
 use oncelog_test_support::child::{page, until};
@@ -48,7 +48,7 @@ fn switched(back_ends: &MemBackEnds) -> (BackEnds, Arc<AtomicBool>) {
 /// Returns a channel that tells when each append begins.
 fn slow_appends(leader: &TestBroker, ms: u64) -> Receiver<()> {
     let (slow, is_slow) = channel();
-    leader.back_ends.journal.before_append(Some(Arc::new(move |_: &Row| {
+    leader.back_ends.journal.before_append(Some(Arc::new(move |_: &FrameRow| {
         _ = slow.send(());
         std::thread::sleep(Duration::from_millis(ms));
     })));
@@ -109,7 +109,7 @@ fn requests_wait_while_an_append_takes_longer_than_the_lease() {
         let mut client = leader.connect();
         let (journal, left_ms) = (leader.back_ends.journal.clone(), Mutex::new(appends_ms.into_iter()));
         let (quick, is_quick) = channel();
-        leader.back_ends.journal.before_append(Some(Arc::new(move |_: &Row| {
+        leader.back_ends.journal.before_append(Some(Arc::new(move |_: &FrameRow| {
             let Some(ms) = left_ms.lock().next() else {
                 _ = quick.send(());
                 return;
@@ -133,7 +133,7 @@ fn a_leader_whose_append_hangs_sends_its_clients_away_once_another_broker_leads_
         let own = leader.running().broker.leadership().unwrap().writer.replicated_state().writer_id();
         let (release, released) = channel::<()>();
         let released = Mutex::new(released);
-        leader.back_ends.journal.before_append(Some(Arc::new(move |row: &Row| {
+        leader.back_ends.journal.before_append(Some(Arc::new(move |row: &FrameRow| {
             if row.at.writer == own {
                 _ = released.lock().recv();
             }
@@ -275,7 +275,7 @@ fn requests_that_meet_a_slow_handover_are_answered_by_the_successor() {
     let leadership = leader.running().broker.leadership().unwrap();
     let (own, seen) = (leadership.writer.replicated_state().writer_id(), Mutex::new(0));
     let (slow, is_slow) = channel();
-    leader.back_ends.journal.before_append(Some(Arc::new(move |row: &Row| {
+    leader.back_ends.journal.before_append(Some(Arc::new(move |row: &FrameRow| {
         let mut seen = seen.lock();
         *seen += usize::from(row.at.writer != own);
         if *seen == 2 {

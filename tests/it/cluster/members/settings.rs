@@ -3,8 +3,8 @@
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeConfigsRequest, MetadataRequest};
 use oncelog_clock::Clock;
-use oncelog_config::{AdminAuth, ClientAuth, Config, DeclaredAcl, ListenerName, Mechanism, Tls};
-use oncelog_runtime::cluster::Strictness;
+use oncelog_config::{AdminAuth, ClientAuth, Config, DeclaredAcl, ListenerName, Mechanism, TlsConfig};
+use oncelog_runtime::cluster::AclStrictness;
 use oncelog_test_support::child::{eventually, page};
 use oncelog_test_support::error_codes::NOT_LEADER_OR_FOLLOWER;
 use tokio::runtime::Runtime;
@@ -42,7 +42,7 @@ fn await_warning(leader: &TestBroker, warning: &str) {
     assert_eq!(answer().status, 200);
 }
 
-fn strictness(leader: &TestBroker) -> Strictness {
+fn strictness(leader: &TestBroker) -> AclStrictness {
     leader.running().broker.leadership().unwrap().writer.replicated_state().strictness()
 }
 
@@ -98,14 +98,14 @@ fn the_cluster_becomes_stricter_once_all_its_live_members_are_and_stays_so() {
     let lax = follower_on(&first, 2, first.back_ends.connect(), |_| {});
     let strict = follower_on(&first, 3, first.back_ends.connect(), |config| config.acl.enabled = true);
     await_warning(&first, "the members differ in acl.enabled: false on node 1, 2; true on node 3");
-    assert_eq!((strictness(&first), metric(first.admin(), "oncelog_cluster_differences")), (Strictness::Off, 1.0));
+    assert_eq!((strictness(&first), metric(first.admin(), "oncelog_cluster_differences")), (AclStrictness::Off, 1.0));
     assert_eq!(first.get("broker")["storage"]["cluster"]["differences"].as_array().unwrap().len(), 1);
     lax.started.abort();
     eventually("a member less", || (metric(first.admin(), "oncelog_cluster_members") == 2.0).then_some(()));
     first.stop();
     let running = strict.runtime.block_on(strict.started).unwrap().unwrap();
     let replicated_state = running.broker.leadership().unwrap().writer.replicated_state();
-    eventually("a strict cluster", || (replicated_state.strictness() == Strictness::Strict).then_some(()));
+    eventually("a strict cluster", || (replicated_state.strictness() == AclStrictness::Strict).then_some(()));
     strict.runtime.block_on(running.stop()).unwrap();
     await_unready(&spawn(&first, 2, |_| {}), "this broker has acl.enabled = false");
 }
@@ -177,7 +177,7 @@ fn a_follower_is_no_way_around_the_certificate_that_the_leaders_admin_port_requi
         let leader = leader(|config| {
             config.dev_certs = Some(Vec::new());
             config.admin.auth = AdminAuth::Required;
-            config.admin.tls = Some(Tls { client_auth, ..Tls::dev(&config.data_dir) });
+            config.admin.tls = Some(TlsConfig { client_auth, ..TlsConfig::dev(&config.data_dir) });
         });
         let plain = |config: &mut Config| {
             (config.dev_certs, config.admin.tls) = (None, None);

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::{Listed, Objects, Outage, Unavailable};
+use oncelog_cluster::backend::{BucketObjects, ListedObject, Outage, Unavailable};
 use oncelog_cluster::memory::{MemJournal, MemObjects};
 use oncelog_cluster::{
-    BEHIND, Behind, Bucket, Checkpoint, EmergencySnapshot, HeartbeatWriter, JoinError, Pace, RestoreRequest, Writer,
-    restore,
+    BEHIND, Bucket, CheckpointRun, DatabaseBehind, EmergencySnapshot, HeartbeatWriter, JoinError, LeaderPace,
+    LeaderWriter, RestoreRequest, restore,
 };
 use oncelog_config::Config;
 use oncelog_engine::SortedMap;
@@ -39,7 +39,7 @@ struct Way {
     listings: AtomicUsize,
 }
 
-impl Objects for Way {
+impl BucketObjects for Way {
     fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
         drop(self.gate.read());
         self.shared.put(name, bytes)
@@ -50,7 +50,7 @@ impl Objects for Way {
         self.shared.get(name, range)
     }
 
-    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+    fn list(&self, folder: &str) -> Result<Vec<ListedObject>, Unavailable> {
         self.listings.fetch_add(1, Ordering::Relaxed);
         drop(self.gate.read());
         self.shared.list(folder)
@@ -92,23 +92,23 @@ fn with_one_commit() -> TestBroker {
     broker
 }
 
-fn rescue(writer: &Writer) {
+fn rescue(writer: &LeaderWriter) {
     let mut rescue = EmergencySnapshot::begin(writer).unwrap();
     while !rescue.step(writer).unwrap() {}
 }
 
-fn checkpoint(writer: &Writer) {
-    let mut checkpoint = Checkpoint::begin(writer).unwrap();
+fn checkpoint(writer: &LeaderWriter) {
+    let mut checkpoint = CheckpointRun::begin(writer).unwrap();
     while checkpoint.step(writer).unwrap().is_none() {}
 }
 
 /// The last of these has a higher name than the leader's own.
-fn sign(writer: &Writer) {
-    let mut heartbeat_writer = HeartbeatWriter::new(Pace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS });
+fn sign(writer: &LeaderWriter) {
+    let mut heartbeat_writer = HeartbeatWriter::new(LeaderPace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS });
     (0..100).for_each(|_| heartbeat_writer.sign(writer, false).unwrap());
 }
 
-type Trace = fn(&Writer);
+type Trace = fn(&LeaderWriter);
 
 /// Each with the words that name it, and the transactions that a restore then has.
 const TRACES: [(Trace, &str, usize); 3] =
@@ -227,10 +227,10 @@ fn a_sign_that_cannot_be_read_is_judged_by_its_name() {
     let join = |journal: &MemJournal| {
         let dir = TempDir::new().unwrap();
         let back_ends = MemBackEnds { journal: journal.clone(), objects: objects.clone() };
-        oncelog_cluster::Follower::join(&back_ends.setup(&dir)).map(drop)
+        oncelog_cluster::JournalFollower::join(&back_ends.setup(&dir)).map(drop)
     };
     join(&broker.back_ends.journal).unwrap();
     let refused = join(&before_the_claim);
-    assert!(matches!(refused, Err(JoinError::Behind(Behind::Sign(_), _))), "{refused:?}");
+    assert!(matches!(refused, Err(JoinError::Behind(DatabaseBehind::Sign(_), _))), "{refused:?}");
     assert!(run(&broker.back_ends, FORCED).unwrap().has_journal);
 }

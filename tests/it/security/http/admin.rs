@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 
-use oncelog_config::{AdminAuth, ClientAuth, Tls};
+use oncelog_config::{AdminAuth, ClientAuth, TlsConfig};
 
 use super::{LOCAL, REMOTE, TOKEN, admin, basic, console, ok, secure, set_rules, sign_in, text};
 use crate::broker::TestBroker;
@@ -131,8 +131,8 @@ fn a_client_certificate_has_its_principals_rights_and_tls_makes_the_cookie_secur
     broker.stop();
     broker.reconfigure(|config| {
         config.dev_certs = Some(Vec::new());
-        config.console.tls = Some(Tls::dev(&config.data_dir));
-        config.admin.tls = Some(Tls { client_auth: ClientAuth::Requested, ..Tls::dev(&config.data_dir) });
+        config.console.tls = Some(TlsConfig::dev(&config.data_dir));
+        config.admin.tls = Some(TlsConfig { client_auth: ClientAuth::Requested, ..TlsConfig::dev(&config.data_dir) });
     });
     broker.start_again(|_| {});
     let certs = broker.config().data_dir.join("certs");

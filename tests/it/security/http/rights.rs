@@ -1,6 +1,6 @@
 //! The rights that each route requires, and how it filters its response.
 
-use oncelog_config::{ListenerName, Mechanism, Tls};
+use oncelog_config::{ListenerName, Mechanism, TlsConfig};
 use serde_json::{Value, json};
 
 use super::{REMOTE, TOKEN, admin, basic, console, ok, secure, set_rules, sign_in, text};
@@ -319,7 +319,7 @@ fn users_send_over_sasl_ssl_and_cannot_end_each_others_transactions() {
         secure(config);
         (config.dev_certs, config.acl.super_users) = (Some(Vec::new()), Vec::new());
         let listener = config.listeners.open(ListenerName::External);
-        (listener.tls, listener.mechanisms) = (Some(Tls::dev(&config.data_dir)), vec![Mechanism::ScramSha512]);
+        (listener.tls, listener.mechanisms) = (Some(TlsConfig::dev(&config.data_dir)), vec![Mechanism::ScramSha512]);
     });
     ok(console(&broker, &[], "POST /v1/topics", r#"{"name": "t"}"#));
     let open =

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use oncelog_clock::Clock;
 use oncelog_cluster::RestoreRequest;
 use oncelog_config::DatabaseReplication;
-use oncelog_engine::log::loss::{Certainty, GapSize};
+use oncelog_engine::log::loss::{EndCertainty, GapSize};
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_test_support::child::eventually;
 use oncelog_test_support::error_codes::OFFSET_OUT_OF_RANGE;
@@ -586,14 +586,14 @@ fn a_clusters_gaps_are_certain_if_its_journal_is_whole() {
     promoted.journal.fail_over(0);
     let sized = RestoreRequest { gap_size: GapSize::Offsets(70), ..earlier };
     for (what, back_ends, requests, certainty, ends) in [
-        ("the latest state", fork(&original), &[FORCED][..], Certainty::Certain, Some([15, 10])),
-        ("an earlier time", fork(&original), &[earlier], Certainty::Certain, Some([17, 10])),
-        ("the same twice", fork(&original), &[earlier, earlier], Certainty::Certain, Some([17, 10])),
-        ("after a restore of the latest", fork(&original), &[FORCED, earlier], Certainty::Certain, Some([17, 10])),
-        ("a size", fork(&original), &[sized], Certainty::Certain, Some([81, 81])),
-        ("a lost database", with_empty_database(&original), &[FORCED], Certainty::Estimated, None),
-        ("the same twice", with_empty_database(&original), &[FORCED, FORCED], Certainty::Estimated, None),
-        ("a promoted replica", promoted, &[FORCED, earlier], Certainty::Estimated, None),
+        ("the latest state", fork(&original), &[FORCED][..], EndCertainty::Certain, Some([15, 10])),
+        ("an earlier time", fork(&original), &[earlier], EndCertainty::Certain, Some([17, 10])),
+        ("the same twice", fork(&original), &[earlier, earlier], EndCertainty::Certain, Some([17, 10])),
+        ("after a restore of the latest", fork(&original), &[FORCED, earlier], EndCertainty::Certain, Some([17, 10])),
+        ("a size", fork(&original), &[sized], EndCertainty::Certain, Some([81, 81])),
+        ("a lost database", with_empty_database(&original), &[FORCED], EndCertainty::Estimated, None),
+        ("the same twice", with_empty_database(&original), &[FORCED, FORCED], EndCertainty::Estimated, None),
+        ("a promoted replica", promoted, &[FORCED, earlier], EndCertainty::Estimated, None),
     ] {
         for request in requests {
             assert_eq!(run(&back_ends, *request).unwrap().lost_ends, certainty, "{what}");
@@ -633,7 +633,7 @@ fn a_leader_that_fences_in_doubt_leaves_gaps() {
         // A leader that has only warned leaves the gaps to a restore.
         await_checkpoint(&broker);
         stop(&mut broker);
-        let expected = if has_gaps { Certainty::Certain } else { Certainty::Estimated };
+        let expected = if has_gaps { EndCertainty::Certain } else { EndCertainty::Estimated };
         assert_eq!(run(&broker.back_ends, FORCED).unwrap().lost_ends, expected, "{replication:?}");
     }
 }

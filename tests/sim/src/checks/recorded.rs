@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use oncelog_engine::PartitionId;
-use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::samples::assemble;
-use oncelog_engine::history::{Ended, Entry, Gap, Record};
+use oncelog_engine::history::{GapReason, HistoryEntry, HistoryRecord, RecordedOutcome};
 use oncelog_engine::txn::lost::BatchPicker;
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::build::HistorySetting;
@@ -26,7 +26,7 @@ pub struct Recorded {
     pub entries: usize,
     /// The moves of offsets that were compared with the previous one.
     pub rebuilt: usize,
-    pub gaps: BTreeMap<Gap, usize>,
+    pub gaps: BTreeMap<GapReason, usize>,
 }
 
 pub fn check(harness: &Harness, stored: &[Commit], reasons: &Reasons) -> Recorded {
@@ -38,17 +38,17 @@ pub fn check(harness: &Harness, stored: &[Commit], reasons: &Reasons) -> Recorde
     let mut gaps = Vec::new();
     for record in records(harness).into_iter().map(Some).chain([None]) {
         let next = match record {
-            Some(Record::Gap(gap)) => {
+            Some(HistoryRecord::Gap(gap)) => {
                 gaps.push(gap);
                 *recorded.gaps.entry(gap).or_default() += 1;
                 continue;
             }
-            Some(Record::Entry(entry)) => {
+            Some(HistoryRecord::Entry(entry)) => {
                 has_its_records(harness, &entry, reasons);
                 let found = (at..stored.len()).find(|commit| take_decision(&mut unmatched[*commit], &entry));
                 found.unwrap_or_else(|| panic!("T-631: an entry is repeated, late or without its decision: {entry:?}"))
             }
-            Some(Record::Moved(_) | Record::Fenced(_)) => continue,
+            Some(HistoryRecord::Moved(_) | HistoryRecord::Fenced(_)) => continue,
             None => stored.len() - 1,
         };
         let last_off = (at..=next).rfind(|commit| stored[*commit].history == HistorySetting::Off);
@@ -58,10 +58,10 @@ pub fn check(harness: &Harness, stored: &[Commit], reasons: &Reasons) -> Recorde
         }
         for gap in gaps.drain(..) {
             let has_reason = match gap {
-                Gap::NotRecorded => last_off.is_some(),
-                Gap::NoSpace => reasons.may_lack_space,
-                Gap::Restore => reasons.restores > 0,
-                Gap::PowerCut | Gap::Repair => false,
+                GapReason::NotRecorded => last_off.is_some(),
+                GapReason::NoSpace => reasons.may_lack_space,
+                GapReason::Restore => reasons.restores > 0,
+                GapReason::PowerCut | GapReason::Repair => false,
             };
             assert!(has_reason, "T-632: nothing explains the gap {gap:?}");
             // A restore loses no entry of its own, but its gap also stands for those that are lost next to it.
@@ -82,19 +82,19 @@ pub fn check(harness: &Harness, stored: &[Commit], reasons: &Reasons) -> Recorde
     recorded
 }
 
-pub(super) fn records(harness: &Harness) -> Vec<Record> {
+pub(super) fn records(harness: &Harness) -> Vec<HistoryRecord> {
     let mut records = Vec::new();
     let batches = harness.read(harness.catalog.history().unwrap().parts[0], false);
     // A log remembers only its latest restore gaps, so the markers of older ones are no longer hidden.
     for batch in batches.into_iter().filter(|batch| !batch.header.is_control()) {
         let bytes = assemble(&batch.header, &batch.payload);
-        let contents = Contents::of(&bytes, usize::MAX).unwrap();
-        records.extend(contents.records().map(|record| Record::read(record.unwrap().value.unwrap())));
+        let contents = BatchContents::of(&bytes, usize::MAX).unwrap();
+        records.extend(contents.records().map(|record| HistoryRecord::read(record.unwrap().value.unwrap())));
     }
     records
 }
 
-fn take_decision(of_commit: &mut Vec<Decided>, entry: &Entry) -> bool {
+fn take_decision(of_commit: &mut Vec<Decided>, entry: &HistoryEntry) -> bool {
     let is_same = |decided: &Decided| {
         (decided.id.as_str(), decided.producer, decided.began_ms) == (&entry.id, entry.producer(), entry.began_unix_ms)
             && decided.outcome.is_none_or(|outcome| entry.outcome == outcome.into())
@@ -102,8 +102,8 @@ fn take_decision(of_commit: &mut Vec<Decided>, entry: &Entry) -> bool {
     of_commit.iter().position(is_same).map(|at| of_commit.remove(at)).is_some()
 }
 
-fn has_its_records(harness: &Harness, entry: &Entry, reasons: &Reasons) {
-    for span in entry.wrote.get("out").into_iter().flatten().filter(|_| entry.outcome == Ended::Committed) {
+fn has_its_records(harness: &Harness, entry: &HistoryEntry, reasons: &Reasons) {
+    for span in entry.wrote.get("out").into_iter().flatten().filter(|_| entry.outcome == RecordedOutcome::Committed) {
         let part = harness.catalog.part_id("out", span.partition).unwrap();
         let (Some(first), Some(end)) = (span.first, span.end) else {
             assert!(reasons.damaged.contains(&part), "T-630: a commit lacks a range: {entry:?}");

@@ -13,12 +13,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use oncelog_cluster::{
-    Checkpoint, ClusterDisk, Collected, Collection, Finished, Pack, Progress, RestoreRequest, Writer, backend,
-    restore_into,
+    CheckpointRun, ClusterDisk, CollectedGarbage, CommandProgress, FinishedCheckpoint, GarbageCollection, LeaderWriter,
+    PendingPack, RestoreRequest, backend, restore_into,
 };
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
-use oncelog_store::disk::{Appends, Disk, FlushRoute, read_file};
+use oncelog_store::disk::{Disk, FlushRoute, FlushedAppends, read_file};
 
 use super::{Cluster, Did, ID, Rates};
 use crate::vfs;
@@ -32,7 +32,7 @@ type Objects = Vec<(String, Bytes)>;
 struct World {
     cluster: Cluster,
     now: Now,
-    writer: Arc<Writer>,
+    writer: Arc<LeaderWriter>,
     disk: ClusterDisk,
     files: BTreeMap<String, Vec<u8>>,
     /// The number of each log's last segment.
@@ -82,9 +82,9 @@ pub fn routes_just_above_the_rate() -> Vec<bool> {
     for step in 0..60 {
         cluster.set_time(Now { mono_ms: step * 100, wall_ms: step * 100 });
         append(40);
-        routes.push(matches!(file.flush_route(file.size().unwrap(), Appends::Plain), FlushRoute::Upload(_)));
+        routes.push(matches!(file.flush_route(file.size().unwrap(), FlushedAppends::Plain), FlushRoute::Upload(_)));
         append(80);
-        Pack::of(&writer, &writer.bulk_files()).unwrap().unwrap().upload().unwrap();
+        PendingPack::of(&writer, &writer.bulk_files()).unwrap().unwrap().upload().unwrap();
     }
     routes
 }
@@ -108,7 +108,7 @@ impl World {
             file.write_at(&[IoSlice::new(&bytes)], file.size().unwrap()).unwrap();
             self.files.get_mut(&self.path(log)).unwrap().extend(bytes);
         }
-        while let Some(pack) = Pack::of(&self.writer, &self.writer.bulk_files()).unwrap() {
+        while let Some(pack) = PendingPack::of(&self.writer, &self.writer.bulk_files()).unwrap() {
             pack.upload().unwrap();
         }
         let log = self.cluster.dice.index(LOGS);
@@ -131,7 +131,7 @@ impl World {
         self.cluster.set_time(self.now);
     }
 
-    fn checkpoint(&mut self) -> (Finished, Collected) {
+    fn checkpoint(&mut self) -> (FinishedCheckpoint, CollectedGarbage) {
         self.skip(1_000);
         loop {
             if let Did::Collect(finished, collected) = self.cluster.leader().upkeep(true).unwrap() {
@@ -140,9 +140,9 @@ impl World {
         }
     }
 
-    fn collect_all(&mut self, finished: &Finished) -> Collected {
+    fn collect_all(&mut self, finished: &FinishedCheckpoint) -> CollectedGarbage {
         self.skip(DAY_MS);
-        let mut collection = Collection::begin(&self.writer, finished).unwrap();
+        let mut collection = GarbageCollection::begin(&self.writer, finished).unwrap();
         std::iter::repeat_with(|| collection.step(&self.writer).unwrap()).flatten().next().unwrap()
     }
 
@@ -187,12 +187,12 @@ impl World {
         let mut copy = self.cluster.fork_bucket();
         let setup = copy.process().setup();
         let original = std::mem::take(&mut copy.objects);
-        let progress = |progress: Progress<'_>| {
-            if matches!(progress, Progress::Bytes { doing: "copying", .. }) {
+        let progress = |progress: CommandProgress<'_>| {
+            if matches!(progress, CommandProgress::Bytes { doing: "copying", .. }) {
                 original.with(|all| with_pages.iter().for_each(|(name, _)| drop(all.remove(name))));
             }
         };
-        let target: Arc<dyn backend::Objects> = Arc::new(copy.objects.clone());
+        let target: Arc<dyn backend::BucketObjects> = Arc::new(copy.objects.clone());
         restore_into(&setup, RestoreRequest::default(), &target, &progress).unwrap();
         self.check_files(&mut copy, "in a copy");
     }
@@ -231,8 +231,8 @@ impl World {
                 .with(|all| if is_lost { all.remove(&name) } else { all.insert(name, "damaged".into()) });
         }
         self.skip(DAY_MS);
-        assert!(matches!(Collection::begin(&self.writer, &finished), Err(StoreError::Damaged(_))));
-        let mut checkpoint = Checkpoint::begin(&self.writer).unwrap();
+        assert!(matches!(GarbageCollection::begin(&self.writer, &finished), Err(StoreError::Damaged(_))));
+        let mut checkpoint = CheckpointRun::begin(&self.writer).unwrap();
         while checkpoint.step(&self.writer).unwrap().is_none() {}
         assert_eq!(
             self.cluster.fork_bucket().restore(None).unwrap().given_up,

@@ -10,11 +10,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use oncelog_cluster::{Bucket, ClusterDisk, Pack};
+use oncelog_cluster::{Bucket, ClusterDisk, PendingPack};
 use oncelog_config::Config;
 use oncelog_engine::{Now, SortedMap};
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{Checkpointer, Leadership, Schedule};
+use oncelog_runtime::cluster::{CheckpointSchedule, Checkpointer, Leadership};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, read_file};
 
@@ -22,7 +22,7 @@ use super::{Cluster, ID, Rates};
 use crate::vfs;
 
 const TICK_MS: i64 = 100;
-const SCHEDULE: Schedule = Schedule { interval_ms: 1_000, journal_bytes: 1 << 20, history_ms: 0 };
+const SCHEDULE: CheckpointSchedule = CheckpointSchedule { interval_ms: 1_000, journal_bytes: 1 << 20, history_ms: 0 };
 const LOG: &str = "t-0/0.log";
 const REWRITTEN: &str = "t-0/1.tmp";
 
@@ -106,7 +106,7 @@ impl World {
         file.write_at(&[IoSlice::new(&bytes)], file.size().unwrap()).unwrap();
         if self.cluster.dice.once_in(2)
             && let Some(pack) =
-                Pack::of(&self.leader.leadership.writer, &self.leader.leadership.writer.bulk_files()).unwrap()
+                PendingPack::of(&self.leader.leadership.writer, &self.leader.leadership.writer.bulk_files()).unwrap()
         {
             is_done(pack.upload().map(drop));
         }

@@ -6,8 +6,8 @@ use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_cluster::{ClusterDisk, ClusterRows, Writer, export};
-use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
+use oncelog_cluster::{ClusterDisk, ClusterRows, LeaderWriter, export};
+use oncelog_engine::coordinator::rows::{ChangedRows, IdCounters, RowKey, RowValue};
 use oncelog_engine::{Now, TopicId};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, read_file};
@@ -77,7 +77,7 @@ impl World {
         self.cluster.set_time(self.now);
     }
 
-    fn writer(&mut self) -> Arc<Writer> {
+    fn writer(&mut self) -> Arc<LeaderWriter> {
         Arc::clone(&self.cluster.leader().writer)
     }
 
@@ -89,7 +89,7 @@ impl World {
             0 | 1 => self.delete(),
             2 => self.take_over(),
             3 | 4 => assert!(matches!(self.writer().save_deletions(), Ok(_) | Err(StoreError::Busy(_)))),
-            5..=9 => self.commit(Rows::default()),
+            5..=9 => self.commit(ChangedRows::default()),
             10..=19 => self.append(),
             _ => drop(self.cluster.step().unwrap()),
         }
@@ -99,7 +99,7 @@ impl World {
         while !matches!(self.cluster.step().unwrap(), Did::Collect(..)) {}
     }
 
-    fn commit(&mut self, mut rows: Rows) {
+    fn commit(&mut self, mut rows: ChangedRows) {
         self.sent.counter += 1;
         let ids = IdCounters { producer_ids_end: 0, next_producer_id: 0, next_part: self.sent.counter };
         rows.put(RowKey::IdCounters, Some(RowValue::IdCounters(ids)));
@@ -120,7 +120,7 @@ impl World {
 
     fn delete(&mut self) {
         let before = self.sent.clone();
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         rows.put(RowKey::Topic(TopicId([1; 16])), None);
         self.commit(rows);
         self.deletions.push((self.rows.before_deletion_wall_ms().unwrap(), before));

@@ -12,11 +12,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_cluster::memory::BucketFault;
-use oncelog_cluster::{ClusterDisk, Pack, Writer};
+use oncelog_cluster::{ClusterDisk, LeaderWriter, PendingPack};
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{Checkpointer, Leadership, Schedule};
+use oncelog_runtime::cluster::{CheckpointSchedule, Checkpointer, Leadership};
 use oncelog_store::disk::{Disk, read_file};
 use oncelog_store::names::CHUNKS;
 
@@ -25,18 +25,19 @@ use crate::vfs;
 
 const TICK_MS: i64 = 1_000;
 const HISTORY_MS: i64 = 60_000;
-const SCHEDULE: Schedule = Schedule { interval_ms: 3_000, journal_bytes: 1 << 30, history_ms: HISTORY_MS };
+const SCHEDULE: CheckpointSchedule =
+    CheckpointSchedule { interval_ms: 3_000, journal_bytes: 1 << 30, history_ms: HISTORY_MS };
 const LOGS: usize = 4;
 /// A segment consists of this and its number, again and again.
 const MARK: &[u8] = b"<mark ";
 
 struct Leader {
-    writer: Arc<Writer>,
+    writer: Arc<LeaderWriter>,
     disk: ClusterDisk,
     checkpointer: Checkpointer,
     metrics: Arc<Metrics>,
     /// An upload that is under way.
-    pack: Option<Pack>,
+    pack: Option<PendingPack>,
 }
 
 struct Deletion {
@@ -176,7 +177,7 @@ impl World {
             self.append(segment, count);
         }
         if self.leader.pack.is_none() && self.cluster.dice.once_in(2) {
-            self.leader.pack = Pack::of(&self.leader.writer, &self.leader.writer.bulk_files()).unwrap();
+            self.leader.pack = PendingPack::of(&self.leader.writer, &self.leader.writer.bulk_files()).unwrap();
         }
         if let Some(pack) = self.leader.pack.take_if(|_| self.cluster.dice.once_in(2)) {
             pack.upload().unwrap();
@@ -305,7 +306,7 @@ impl World {
     /// The only copy of a kept segment is damaged, and its object also has a deleted segment.
     fn check_missed_deadline(&mut self) {
         let [kept, deleted] = [self.create(), self.create()];
-        Pack::of(&self.leader.writer, &self.leader.writer.bulk_files()).unwrap().unwrap().upload().unwrap();
+        PendingPack::of(&self.leader.writer, &self.leader.writer.bulk_files()).unwrap().unwrap().upload().unwrap();
         self.leader.writer.replicated_state().evict_down_to(0);
         self.cluster.objects.with(|objects| {
             let object = objects.values_mut().find(|bytes| marks_in(bytes).any(|mark| mark == kept)).unwrap();

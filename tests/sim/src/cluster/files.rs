@@ -12,10 +12,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use oncelog_cluster::{Checkpoint, ClusterDisk, ClusterRows, Finished, Writer};
+use oncelog_cluster::{CheckpointRun, ClusterDisk, ClusterRows, FinishedCheckpoint, LeaderWriter};
 use oncelog_engine::Now;
-use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
-use oncelog_engine::quota::{Entity, Name, Rates as Quota};
+use oncelog_engine::coordinator::rows::{ChangedRows, IdCounters, RowKey, RowValue};
+use oncelog_engine::quota::{EntityName, QuotaEntity, QuotaRates as Quota};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, File, read_file};
 use oncelog_store::meta::CoordinatorStore;
@@ -46,7 +46,7 @@ struct Model {
     cluster: Cluster,
     dice: Dice,
     now: Now,
-    writer: Arc<Writer>,
+    writer: Arc<LeaderWriter>,
     disk: ClusterDisk,
     rows: ClusterRows,
     written: BTreeMap<String, Written>,
@@ -158,7 +158,7 @@ impl Model {
     }
 
     /// Restores the oldest retained checkpoint and another one, each from the bucket alone.
-    fn check_checkpoints(&mut self, finished: &Finished) -> usize {
+    fn check_checkpoints(&mut self, finished: &FinishedCheckpoint) -> usize {
         self.retained = finished.checkpoints.iter().map(|checkpoint| checkpoint.wall_ms).collect();
         if !self.dice.once_in(3) {
             return 0;
@@ -260,10 +260,10 @@ impl Model {
     }
 
     fn commit(&mut self) -> Result<(), StoreError> {
-        let (mut rows, counter, has_quota) = (Rows::default(), self.state().counter + 1, self.dice.once_in(3));
+        let (mut rows, counter, has_quota) = (ChangedRows::default(), self.state().counter + 1, self.dice.once_in(3));
         let ids = IdCounters { producer_ids_end: counter, next_producer_id: counter, next_part: 0 };
         if has_quota {
-            let entity = Entity { user: Name::Default, client_id: Name::Absent };
+            let entity = QuotaEntity { user: EntityName::Default, client_id: EntityName::Absent };
             rows.put(RowKey::Quota(entity), Some(RowValue::Quota(Quota { produce: Some(counter), fetch: None })));
         }
         rows.put(RowKey::IdCounters, Some(RowValue::IdCounters(ids)));
@@ -344,7 +344,7 @@ impl Model {
         let (file, writer, cut) = (self.open(path)?, Arc::clone(&self.writer), Arc::new(Mutex::new(None)));
         if self.cluster.leader().checkpoint.is_none() && self.dice.once_in(2) {
             let cut = Arc::clone(&cut);
-            let take_cut = move |_: &str| _ = cut.lock().get_or_insert_with(|| Checkpoint::begin(&writer).ok());
+            let take_cut = move |_: &str| _ = cut.lock().get_or_insert_with(|| CheckpointRun::begin(&writer).ok());
             self.cluster.objects.before_put(Some(Arc::new(take_cut)));
         }
         let flushed = file.sync_data();
@@ -373,7 +373,7 @@ fn is_between(before: &State, found: &State, after: &State) -> bool {
 }
 
 /// Reads everything, with as little of it in the cache as may be.
-fn state_of(writer: &Arc<Writer>) -> State {
+fn state_of(writer: &Arc<LeaderWriter>) -> State {
     writer.replicated_state().evict_down_to(0);
     let (disk, rows) = (ClusterDisk::new(Arc::clone(writer)), writer.replicated_state().rows().unwrap());
     let dirs: BTreeSet<String> =

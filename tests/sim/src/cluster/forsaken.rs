@@ -5,10 +5,10 @@ use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_cluster::backend::Objects;
+use oncelog_cluster::backend::BucketObjects;
 use oncelog_cluster::{
-    BEHIND, Bucket, Checkpoint, ClusterDisk, Collection, EmergencySnapshot, ReachableKind, RescueFate, RescueUse,
-    Writer, passed_rescues, reachable_states,
+    BEHIND, Bucket, CheckpointRun, ClusterDisk, EmergencySnapshot, GarbageCollection, LeaderWriter, ReachableKind,
+    RescueFate, RescueUse, passed_rescues, reachable_states,
 };
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
@@ -24,7 +24,7 @@ const FILE_BYTES: usize = 300;
 
 struct World {
     cluster: Cluster,
-    writer: Arc<Writer>,
+    writer: Arc<LeaderWriter>,
     now_ms: i64,
 }
 
@@ -38,13 +38,13 @@ pub fn run() {
     it_arrives_after_the_claim_and_goes_further();
 }
 
-fn upload(mut rescue: EmergencySnapshot, writer: &Writer) {
+fn upload(mut rescue: EmergencySnapshot, writer: &LeaderWriter) {
     while !rescue.step(writer).unwrap() {}
 }
 
 impl World {
     /// The rescue is not uploaded yet. If the database `loses` its frames, the next leader claims in their place.
-    fn after_a_take_over(loses: bool) -> (Self, EmergencySnapshot, Arc<Writer>) {
+    fn after_a_take_over(loses: bool) -> (Self, EmergencySnapshot, Arc<LeaderWriter>) {
         let mut cluster = Cluster::new(0, Rates::default());
         cluster.limits.history_ms = HISTORY_MS;
         let (old, _) = cluster.take_over();
@@ -85,10 +85,10 @@ impl World {
         self.now_ms += STEP_MS;
         self.cluster.set_time(Now { mono_ms: self.now_ms, wall_ms: self.now_ms });
         let writer = &self.writer;
-        let mut checkpoint = Checkpoint::begin(writer)?;
+        let mut checkpoint = CheckpointRun::begin(writer)?;
         let finished = std::iter::repeat_with(|| checkpoint.step(writer).unwrap()).flatten().next().unwrap();
         writer.trim(finished.at)?;
-        let mut collection = Collection::begin(writer, &finished)?;
+        let mut collection = GarbageCollection::begin(writer, &finished)?;
         while collection.step(writer)?.is_none() {}
         Ok(())
     }
@@ -153,7 +153,7 @@ fn an_operator_goes_back_to_it() {
     let (mut world, rescue, old) = World::after_a_take_over(true);
     upload(rescue, &old);
     world.run_for(3 * HISTORY_MS);
-    let objects: Arc<dyn Objects> = Arc::new(world.cluster.objects.clone());
+    let objects: Arc<dyn BucketObjects> = Arc::new(world.cluster.objects.clone());
     let states = reachable_states(&objects, None).unwrap().states;
     let listed = states.iter().find(|state| state.kind == ReachableKind::Rescue).expect("a kept rescue is listed");
     assert_eq!(world.cluster.restore(Some(listed.last_wall_ms)).unwrap().rescue, RescueUse::Used);

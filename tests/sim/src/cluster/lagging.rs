@@ -8,15 +8,16 @@ use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_cluster::backend::Objects;
+use oncelog_cluster::backend::BucketObjects;
 use oncelog_cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
 use oncelog_cluster::{
-    Bucket, ClusterDisk, ClusterRows, EmergencySnapshot, Fenced, HeartbeatWriter, Pace, Preview, Reachable,
-    ReachableKind, RestoreRequest, Restored, Writer, inspect_replica, preview, reachable_states, restore, timestamp,
+    Bucket, ClusterDisk, ClusterRows, EmergencySnapshot, HeartbeatWriter, LeaderPace, LeaderWriter, ReachableKind,
+    ReachableState, RestoreFencing, RestorePreview, RestoreRequest, RestoreResult, inspect_replica, preview,
+    reachable_states, restore, timestamp,
 };
 use oncelog_engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
 use oncelog_engine::catalog::TopicSettings;
-use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, IdCounters, RowKey, RowValue};
 use oncelog_engine::{Now, TopicId};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, read_file};
@@ -29,7 +30,7 @@ const STEPS: usize = 400;
 const DAY_MS: i64 = 86_400_000;
 const TRIALS: usize = 10;
 const LOGS: [&str; 2] = ["debits-0/0.log", "credits-0/0.log"];
-const PACE: Pace = Pace { checkpoint_interval_ms: 1_000, lease_ms: 100 };
+const PACE: LeaderPace = LeaderPace { checkpoint_interval_ms: 1_000, lease_ms: 100 };
 const PLAIN: RestoreRequest = RestoreRequest {
     at_wall_ms: None,
     skips_leader_check: false,
@@ -107,8 +108,8 @@ fn acls_after(transfers: usize) -> Vec<Acl> {
 }
 
 /// What an operator acts on, which a repeated restore must not change.
-fn essence(restored: &Restored) -> Restored {
-    Restored { live_bytes: 0, whole_wall_ms: None, later_wall_ms: None, ..restored.clone() }
+fn essence(restored: &RestoreResult) -> RestoreResult {
+    RestoreResult { live_bytes: 0, whole_wall_ms: None, later_wall_ms: None, ..restored.clone() }
 }
 
 /// Panics on a violation.
@@ -157,7 +158,7 @@ impl World {
         self.cluster.set_time(self.now);
     }
 
-    fn writer(&mut self) -> Arc<Writer> {
+    fn writer(&mut self) -> Arc<LeaderWriter> {
         Arc::clone(&self.cluster.leader().writer)
     }
 
@@ -206,7 +207,7 @@ impl World {
             log.extend(bytes);
         }
         let number = self.transfers.len() + 1;
-        let mut rows = Rows::default();
+        let mut rows = ChangedRows::default();
         let ids = IdCounters { producer_ids_end: 0, next_producer_id: 0, next_part: number as i64 };
         rows.put(RowKey::IdCounters, Some(RowValue::IdCounters(ids)));
         rows.put(RowKey::Acl(Arc::new(acl_of(number))), Some(RowValue::Acl));
@@ -223,7 +224,7 @@ impl World {
         self.transfers.push(Transfer { ends: self.logs.each_ref().map(Vec::len), wall_ms: self.now.wall_ms });
         if self.has_deletions && self.cluster.dice.once_in(5) {
             self.pass();
-            let mut rows = Rows::default();
+            let mut rows = ChangedRows::default();
             rows.put(RowKey::Topic(TopicId([1; 16])), None);
             self.rows.commit(&rows).unwrap();
             self.writer().confirm().unwrap();
@@ -298,7 +299,7 @@ impl World {
 
     /// A restore from the replica alone must lose no more than its check has said.
     fn check_age(&self, replica: &MemObjects) {
-        let objects: Arc<dyn Objects> = Arc::new(replica.fork());
+        let objects: Arc<dyn BucketObjects> = Arc::new(replica.fork());
         let Some(whole) = inspect_replica(&objects).ok().and_then(|state| state.whole) else { return };
         let mut site = self.site(&MemJournal::default(), replica);
         let request = RestoreRequest { at_wall_ms: Some(whole.wall_ms), ..FORCED };
@@ -310,12 +311,13 @@ impl World {
 
     /// Returns a time that the list of states has.
     fn listed_time(&mut self, remains: &Remains, latest_wall_ms: i64) -> i64 {
-        let objects: Arc<dyn Objects> = Arc::new(remains.objects.fork());
+        let objects: Arc<dyn BucketObjects> = Arc::new(remains.objects.fork());
         let mut listed = reachable_states(&objects, Some(Box::new(remains.journal.fork()))).unwrap();
         let last_wall_ms = listed.states.last().unwrap().last_wall_ms;
         assert!(last_wall_ms + 1 >= latest_wall_ms, "the latest state is not listed: {listed:?}");
         // Until a broker has run on a root, a restore names the time of its state instead of the root's own.
-        let is_root = |state: &mut Reachable| state.kind == ReachableKind::Root && state.last_wall_ms > latest_wall_ms;
+        let is_root =
+            |state: &mut ReachableState| state.kind == ReachableKind::Root && state.last_wall_ms > latest_wall_ms;
         let root_wall_ms = listed.states.pop_if(is_root).map(|root| root.last_wall_ms);
         if let Some(wall_ms) = listed.whole_wall_ms.filter(|it| !self.has_deletions && Some(*it) != root_wall_ms) {
             let request = RestoreRequest { at_wall_ms: Some(wall_ms), ..FORCED };
@@ -330,7 +332,7 @@ impl World {
         &mut self,
         remains: &Remains,
         request: RestoreRequest,
-        latest: &Restored,
+        latest: &RestoreResult,
         totals: &mut Totals,
     ) {
         let mut site = self.site(&remains.journal, &remains.objects);
@@ -398,8 +400,8 @@ impl World {
     }
 
     /// Starts a leader, which must have a whole prefix of the journal. Returns the number of its transfers.
-    fn check_state(&self, site: &mut Cluster, restored: &Restored) -> usize {
-        assert_eq!(restored.fenced, Fenced::Everybody);
+    fn check_state(&self, site: &mut Cluster, restored: &RestoreResult) -> usize {
+        assert_eq!(restored.fenced, RestoreFencing::Everybody);
         let (writer, _) = site.take_over();
         let transfers = usize::try_from(writer.replicated_state().rows().unwrap().id_counters.next_part).unwrap();
         let disk = ClusterDisk::new(Arc::clone(&writer));
@@ -440,12 +442,12 @@ fn names_in(objects: &MemObjects) -> Vec<String> {
     objects.with(|all| all.keys().cloned().collect())
 }
 
-fn dry_run(site: &mut Cluster, request: RestoreRequest) -> Result<Preview, String> {
+fn dry_run(site: &mut Cluster, request: RestoreRequest) -> Result<RestorePreview, String> {
     preview(&site.process().setup(), request, None, &|_| {}).map_err(|error| error.to_string())
 }
 
 /// Runs a restore, which must do what its dry run has said. One that is refused must change nothing.
-fn agreed(site: &mut Cluster, request: RestoreRequest) -> Result<Restored, String> {
+fn agreed(site: &mut Cluster, request: RestoreRequest) -> Result<RestoreResult, String> {
     let before = (site.journal.positions(), site.journal.halted(), names_in(&site.objects));
     let said = dry_run(site, request).and_then(|said| said.objections.first().cloned().map_or(Ok(said.outcome), Err));
     let done = restore(&site.process().setup(), request, &|_| {}).map_err(|error| error.to_string());

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use oncelog_cluster::backend::{Position, SharedJournal};
-use oncelog_cluster::{Checkpoint, Claimed, Follower, REPAIR_MS, Setup, Writer};
+use oncelog_cluster::backend::{FramePosition, SharedJournal};
+use oncelog_cluster::{CheckpointRun, ClaimResult, ClusterSetup, JournalFollower, LeaderWriter, REPAIR_MS};
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
 
@@ -23,11 +23,11 @@ pub fn run() {
 }
 
 /// Returns a cluster whose journal ends two groups after a checkpoint's cut, and a follower that has started from that.
-fn after_a_checkpoint() -> (Cluster, Arc<Writer>, Box<Follower>, Process) {
+fn after_a_checkpoint() -> (Cluster, Arc<LeaderWriter>, Box<JournalFollower>, Process) {
     let mut cluster = Cluster::new(0, Rates::default());
     let (writer, _) = cluster.take_over();
     (0..5).for_each(|_| writer.confirm().unwrap());
-    let mut checkpoint = Checkpoint::begin(&writer).unwrap();
+    let mut checkpoint = CheckpointRun::begin(&writer).unwrap();
     while checkpoint.step(&writer).unwrap().is_none() {}
     let (mut follower, process) = cluster.start_follower().unwrap();
     follower.poll().unwrap();
@@ -35,7 +35,7 @@ fn after_a_checkpoint() -> (Cluster, Arc<Writer>, Box<Follower>, Process) {
 }
 
 /// A fail-over breaks every connection, so the follower's next call fails.
-fn lose_the_checkpoint(cluster: &Cluster, follower: &mut Follower) {
+fn lose_the_checkpoint(cluster: &Cluster, follower: &mut JournalFollower) {
     cluster.journal.fail_over(5);
     assert_busy(follower.poll());
 }
@@ -53,7 +53,7 @@ fn assert_halts<T>(cluster: &Cluster, result: Result<T, StoreError>) {
 }
 
 #[track_caller]
-fn assert_follows(cluster: &Cluster, writer: &Writer, follower: &mut Follower) {
+fn assert_follows(cluster: &Cluster, writer: &LeaderWriter, follower: &mut JournalFollower) {
     (0..2).for_each(|_| writer.confirm().unwrap());
     while follower.poll().unwrap().frames > 0 {}
     assert_eq!(follower.position().number, writer.position() - 1);
@@ -63,7 +63,7 @@ fn assert_follows(cluster: &Cluster, writer: &Writer, follower: &mut Follower) {
 fn a_checkpoint_meets_the_loss_first() {
     let (cluster, writer, mut follower, _) = after_a_checkpoint();
     lose_the_checkpoint(&cluster, &mut follower);
-    Checkpoint::begin(&writer).unwrap();
+    CheckpointRun::begin(&writer).unwrap();
     assert_follows(&cluster, &writer, &mut follower);
 }
 
@@ -97,7 +97,7 @@ fn nobody_has_the_groups() {
 /// Each group that comes back starts the wait again.
 fn a_slow_repair_is_awaited() {
     let (cluster, writer, mut follower, _) = after_a_checkpoint();
-    let rows = cluster.journal.clone().read(Position::default()).unwrap();
+    let rows = cluster.journal.clone().read(FramePosition::default()).unwrap();
     lose_the_checkpoint(&cluster, &mut follower);
     assert_busy(follower.poll());
     let end = cluster.journal.positions().pop().unwrap();
@@ -116,13 +116,13 @@ fn a_claim_ends_the_wait() {
     let (writer, _) = cluster.take_over();
     let (mut lagging, _) = cluster.start_follower().unwrap();
     (0..5).for_each(|_| writer.confirm().unwrap());
-    let mut checkpoint = Checkpoint::begin(&writer).unwrap();
+    let mut checkpoint = CheckpointRun::begin(&writer).unwrap();
     while checkpoint.step(&writer).unwrap().is_none() {}
     let (mut follower, _) = cluster.start_follower().unwrap();
     lose_the_checkpoint(&cluster, &mut follower);
     assert_busy(follower.poll());
     while !lagging.poll().is_ok_and(|polled| polled.frames == 0) {}
-    assert!(matches!(lagging.claim(), Ok(Claimed::Won(_))));
+    assert!(matches!(lagging.claim(), Ok(ClaimResult::Won(_))));
     assert_halts(&cluster, follower.poll());
 }
 
@@ -143,7 +143,7 @@ fn the_database_holds_a_new_cluster() {
     (0..5).for_each(|_| writer.confirm().unwrap());
     follower.poll().unwrap();
     cluster.journal.clear();
-    Follower::start(&Setup { fresh_id: "new".to_owned(), ..cluster.process().setup() }).unwrap();
+    JournalFollower::start(&ClusterSetup { fresh_id: "new".to_owned(), ..cluster.process().setup() }).unwrap();
     assert_busy(follower.poll());
     assert!(follower.poll().is_err_and(|error| error.to_string().contains("now holds another cluster")));
     assert_eq!((cluster.journal.positions().len(), cluster.journal.halted()), (1, None));

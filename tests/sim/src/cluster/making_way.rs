@@ -9,12 +9,14 @@ use parking_lot::Mutex;
 
 use oncelog_cluster::backend::MEMBER_MS;
 use oncelog_cluster::memory::MemJournal;
-use oncelog_cluster::{Checkpoint, ClusterRows, Follower, Pace, Timing};
+use oncelog_cluster::{CheckpointRun, ClusterRows, ClusterTiming, JournalFollower, LeaderPace};
 use oncelog_config::Config;
-use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, RowKey, RowValue};
 use oncelog_engine::{GroupId, Now};
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{BucketHeartbeat, BucketProbe, Candidacy, Candidate, Leadership, Membership, Warming};
+use oncelog_runtime::cluster::{
+    BucketHeartbeat, BucketProbe, CandidacyStep, ClusterMembership, LeaderCandidate, Leadership, WarmingJob,
+};
 use oncelog_store::meta::CoordinatorStore;
 
 use super::process::{LEASE_MS, Process, SimTiming};
@@ -26,11 +28,11 @@ const SETTLED: usize = 12;
 
 struct Member {
     process: Process,
-    membership: Arc<Membership>,
+    membership: Arc<ClusterMembership>,
     /// It is gone once it has claimed the lead.
-    candidate: Option<Box<Candidate>>,
+    candidate: Option<Box<LeaderCandidate>>,
     probe: BucketProbe,
-    warming: Warming,
+    warming: WarmingJob,
 }
 
 struct World {
@@ -45,10 +47,11 @@ fn join(cluster: &mut Cluster, node: i32, metrics: &Arc<Metrics>) -> Member {
     let mut process = cluster.process();
     process.node = node;
     process.settings = Some(Arc::default());
-    let (follower, membership) = (Follower::start(&process.setup()).unwrap(), cluster.membership());
+    let (follower, membership) = (JournalFollower::start(&process.setup()).unwrap(), cluster.membership());
     let probe = BucketProbe::new(Arc::clone(follower.replicated_state()), Arc::clone(&membership));
-    let warming = Warming::new(Arc::clone(follower.replicated_state()), Arc::clone(&membership));
-    let candidate = Candidate::new(follower, Arc::clone(&membership), Arc::new(Config::builtin()), Arc::clone(metrics));
+    let warming = WarmingJob::new(Arc::clone(follower.replicated_state()), Arc::clone(&membership));
+    let candidate =
+        LeaderCandidate::new(follower, Arc::clone(&membership), Arc::new(Config::builtin()), Arc::clone(metrics));
     Member { process, membership, candidate: Some(candidate), probe, warming }
 }
 
@@ -57,15 +60,15 @@ impl World {
     fn new(cluster: &mut Cluster) -> (Self, Process) {
         let metrics = Arc::new(Metrics::new(&Config::builtin(), &[]).unwrap());
         let Member { process, membership, candidate, .. } = join(cluster, 1, &metrics);
-        let mut candidacy = Candidacy::Follows(candidate.unwrap(), 0);
+        let mut candidacy = CandidacyStep::Follows(candidate.unwrap(), 0);
         let writer = loop {
             match candidacy {
-                Candidacy::Follows(candidate, _) => candidacy = candidate.step(cluster.timing.now()).unwrap(),
-                Candidacy::Leads(writer) => break writer,
+                CandidacyStep::Follows(candidate, _) => candidacy = candidate.step(cluster.timing.now()).unwrap(),
+                CandidacyStep::Leads(writer) => break writer,
             }
         };
         drop(ClusterRows::open(&writer).unwrap());
-        let mut checkpoint = Checkpoint::begin(&writer).unwrap();
+        let mut checkpoint = CheckpointRun::begin(&writer).unwrap();
         while checkpoint.step(&writer).unwrap().is_none() {}
         let leadership = Arc::new(Leadership::new(writer, membership, &Config::builtin().cluster));
         let followers = [2, 3].map(|node| join(cluster, node, &metrics)).into();
@@ -85,8 +88,8 @@ impl World {
             probe.step();
             warming.step();
             *candidate = candidate.take().and_then(|candidate| match candidate.step(now).unwrap() {
-                Candidacy::Follows(candidate, _) => Some(candidate),
-                Candidacy::Leads(_) => None,
+                CandidacyStep::Follows(candidate, _) => Some(candidate),
+                CandidacyStep::Leads(_) => None,
             });
         }
     }
@@ -104,8 +107,10 @@ pub(super) fn run(seed: u64) {
 fn lost_bucket(seed: u64) {
     let mut cluster = Cluster::new(seed, Rates::default());
     let (mut world, leader) = World::new(&mut cluster);
-    let mut bucket_heartbeat =
-        BucketHeartbeat::new(Arc::clone(&world.leadership), Pace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS });
+    let mut bucket_heartbeat = BucketHeartbeat::new(
+        Arc::clone(&world.leadership),
+        LeaderPace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS },
+    );
     let mut settle = |world: &mut World, ticks| {
         for _ in 0..ticks {
             world.leadership.writer.confirm().unwrap();
@@ -138,7 +143,7 @@ fn large_entry(seed: u64) {
         writer.confirm().unwrap();
         world.tick(true);
     }
-    let mut rows = Rows::default();
+    let mut rows = ChangedRows::default();
     rows.put(RowKey::Group(GroupId::from("large")), Some(RowValue::Group(vec![0; 1 << 17])));
     store.commit(&rows).unwrap();
     let world = Arc::new(Mutex::new(world));

@@ -8,12 +8,14 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::MEMBER_MS;
-use oncelog_cluster::{Claimed, FORMAT, Follower, Warmer};
+use oncelog_cluster::{CacheWarmer, ClaimResult, FORMAT, JournalFollower};
 use oncelog_config::Config;
 use oncelog_engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
 use oncelog_engine::{Now, Outcome, SortedSet};
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{Candidacy, Candidate, LINGER_MS, Leadership, Membership, REGISTERED_MS};
+use oncelog_runtime::cluster::{
+    CandidacyStep, ClusterMembership, LINGER_MS, LeaderCandidate, Leadership, REGISTERED_MS,
+};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::messages::AccessChange;
 use oncelog_runtime::messages::{Command, Reply};
@@ -26,8 +28,8 @@ use crate::sizes::small_options;
 pub(super) const TICK_MS: i64 = 100;
 
 pub(super) struct Member {
-    pub(super) candidate: Box<Candidate>,
-    pub(super) membership: Arc<Membership>,
+    pub(super) candidate: Box<LeaderCandidate>,
+    pub(super) membership: Arc<ClusterMembership>,
     pub(super) process: Process,
     paused_until_ms: i64,
 }
@@ -99,9 +101,9 @@ impl World {
     }
 
     /// Lets this follower claim, and recovers on it.
-    fn take_over(&mut self, mut follower: Follower, process: Process) {
+    fn take_over(&mut self, mut follower: JournalFollower, process: Process) {
         catch_up(&mut follower).unwrap();
-        let Ok(Claimed::Won(writer)) = Box::new(follower).claim() else { panic!("a claim is lost") };
+        let Ok(ClaimResult::Won(writer)) = Box::new(follower).claim() else { panic!("a claim is lost") };
         let successor = self.cluster.borrow_mut().won(writer, process);
         self.cluster.borrow_mut().successor = Some(successor);
         self.harness.kill_and_restart();
@@ -111,9 +113,14 @@ impl World {
     pub(super) fn member(&self, node: i32) -> Option<Member> {
         let mut process = self.process(node, FORMAT);
         process.frames_per_read = self.cluster.borrow_mut().dice.pick(&[4, 6, usize::MAX]);
-        let (follower, membership) = (Follower::start(&process.setup()).ok()?, self.cluster.borrow().membership());
-        let candidate =
-            Candidate::new(follower, Arc::clone(&membership), Arc::new(Config::builtin()), Arc::clone(&self.metrics));
+        let (follower, membership) =
+            (JournalFollower::start(&process.setup()).ok()?, self.cluster.borrow().membership());
+        let candidate = LeaderCandidate::new(
+            follower,
+            Arc::clone(&membership),
+            Arc::new(Config::builtin()),
+            Arc::clone(&self.metrics),
+        );
         Some(Member { candidate, membership, process, paused_until_ms: 0 })
     }
 
@@ -125,8 +132,8 @@ impl World {
             0 => return None,
             1..4 => member.paused_until_ms = now.mono_ms + self.cluster.borrow_mut().dice.ms(4 * LEASE_MS),
             _ => match member.candidate.step(now) {
-                Ok(Candidacy::Follows(candidate, _)) => member.candidate = candidate,
-                Ok(Candidacy::Leads(_)) => panic!("a leader that lives is deposed by node {}", member.process.node),
+                Ok(CandidacyStep::Follows(candidate, _)) => member.candidate = candidate,
+                Ok(CandidacyStep::Leads(_)) => panic!("a leader that lives is deposed by node {}", member.process.node),
                 // Its row has expired during a pause, and a newer process has it.
                 Err(StoreError::Deposed(why)) if why.contains("two processes") => return None,
                 Err(error) => panic!("a follower fails: {error}"),
@@ -151,7 +158,7 @@ impl World {
     }
 }
 
-fn catch_up(follower: &mut Follower) -> Result<(), StoreError> {
+fn catch_up(follower: &mut JournalFollower) -> Result<(), StoreError> {
     while follower.poll()?.frames > 0 {}
     Ok(())
 }
@@ -190,9 +197,9 @@ fn warming(seed: u64) {
     let mut world = World::new(seed, Rates::default());
     let (parts, producer) = (world.harness.topic("t", 3), world.harness.init("a"));
     let process = world.process(2, FORMAT);
-    let mut follower = Follower::start(&process.setup()).unwrap();
+    let mut follower = JournalFollower::start(&process.setup()).unwrap();
     let (replicated_state, mut sequences) = (Arc::clone(follower.replicated_state()), [0; 3]);
-    let mut warmer = Warmer::new(Arc::clone(&replicated_state));
+    let mut warmer = CacheWarmer::new(Arc::clone(&replicated_state));
     for _ in 0..3 {
         for _ in 0..10 + world.roll(30) {
             let at = world.cluster.borrow_mut().dice.index(parts.len());
@@ -223,7 +230,7 @@ fn lingering(seed: u64) {
     let down_ms = world.cluster.borrow_mut().dice.ms(3 * LINGER_MS);
     world.skip(down_ms);
     let process = world.process(2, FORMAT);
-    world.take_over(Follower::start(&process.setup()).unwrap(), process);
+    world.take_over(JournalFollower::start(&process.setup()).unwrap(), process);
     let began_ms = world.tick().mono_ms;
     while world.harness.now.mono_ms - began_ms <= LINGER_MS {
         world.leadership.announce(&world.metrics).unwrap();
@@ -234,7 +241,7 @@ fn lingering(seed: u64) {
     // The next leader neither lists it again, nor restarts its day of registration.
     world.skip(REGISTERED_MS / 2);
     let process = world.process(2, FORMAT);
-    world.take_over(Follower::start(&process.setup()).unwrap(), process);
+    world.take_over(JournalFollower::start(&process.setup()).unwrap(), process);
     for registered in [&[1, 2][..], &[2]] {
         world.tick();
         (0..2).for_each(|_| world.leadership.announce(&world.metrics).unwrap());
@@ -253,7 +260,7 @@ fn formats(seed: u64) {
     let part = world.harness.topic("t", 1)[0];
     let start = |world: &World, node, format| {
         let process = world.process(node, format);
-        let mut follower = Follower::start(&process.setup())?;
+        let mut follower = JournalFollower::start(&process.setup())?;
         catch_up(&mut follower)?;
         follower.announce(Default::default())?;
         Ok::<_, StoreError>((follower, process))

@@ -4,7 +4,7 @@ use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_cluster::{Adoption, Follower, RestoreRequest, Writer};
+use oncelog_cluster::{JournalFollower, LeaderWriter, NodeAdoption, RestoreRequest};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::mem_disk::MemDisk;
@@ -30,7 +30,7 @@ pub(super) fn export(cluster: &mut Cluster) -> Option<Files> {
 }
 
 /// Returns the first leader of the new cluster.
-pub(super) fn adopt(seed: u64, draft: Option<&Files>, files: &Files) -> Arc<Writer> {
+pub(super) fn adopt(seed: u64, draft: Option<&Files>, files: &Files) -> Arc<LeaderWriter> {
     let mut cluster = Cluster::new(seed, Rates { database_faults: 3, bucket_faults: 2, ..Rates::default() });
     if let Some(draft) = draft {
         while try_adopt(&mut cluster, draft, true).is_err() {}
@@ -61,7 +61,7 @@ fn try_adopt(cluster: &mut Cluster, files: &Files, is_draft: bool) -> Result<(),
         (0..4).for_each(|_| cluster.objects.inject(oncelog_cluster::memory::BucketFault::Pass));
     }
     cluster.inject_faults();
-    let adoption = Adoption { cluster_id: ID, disk: &files.disk, paths: &files.paths, is_draft, loss: None };
+    let adoption = NodeAdoption { cluster_id: ID, disk: &files.disk, paths: &files.paths, is_draft, loss: None };
     let adopted = oncelog_cluster::adopt(&setup, &adoption, &|_| {});
     cluster.journal.clear_faults();
     cluster.objects.clear_faults();
@@ -75,5 +75,5 @@ fn try_adopt(cluster: &mut Cluster, files: &Files, is_draft: bool) -> Result<(),
 /// Whether a broker would find adopted data, and no halt.
 fn is_served(cluster: &mut Cluster) -> bool {
     let has_root = cluster.journal.positions().last().is_some_and(|at| at.number > 0);
-    has_root && cluster.journal.halted().is_none() && Follower::start(&cluster.process().setup()).is_ok()
+    has_root && cluster.journal.halted().is_none() && JournalFollower::start(&cluster.process().setup()).is_ok()
 }

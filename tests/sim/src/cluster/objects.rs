@@ -9,18 +9,18 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::Outage;
-use oncelog_cluster::{Bucket, CacheScrub, LogRepair, ReplicatedState, RestoreRequest, Writer, preview, restore};
+use oncelog_cluster::{Bucket, CacheScrub, LeaderWriter, LogRepair, ReplicatedState, RestoreRequest, preview, restore};
 use oncelog_config::Config;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer};
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{Checkpointer, Leadership, Schedule};
+use oncelog_runtime::cluster::{CheckpointSchedule, Checkpointer, Leadership};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::build::HarnessOptions;
 use oncelog_runtime::harness::requests::try_read_span;
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_store::StoreError;
 use oncelog_store::disk::read_file;
-use oncelog_store::log::repair::Chosen;
+use oncelog_store::log::repair::ChosenOutcome;
 
 use super::{Cluster, ID, KILLED, Rates, Shared};
 use crate::dice::Dice;
@@ -29,7 +29,7 @@ use crate::vfs;
 
 const CLIENTS: [&str; 2] = ["a", "b"];
 const ROUNDS: usize = 3;
-const SCHEDULE: Schedule = Schedule { interval_ms: 1_000, journal_bytes: 1 << 30, history_ms: 0 };
+const SCHEDULE: CheckpointSchedule = CheckpointSchedule { interval_ms: 1_000, journal_bytes: 1 << 30, history_ms: 0 };
 const DAY_MS: i64 = 86_400_000;
 
 /// What the runs have exercised.
@@ -139,7 +139,7 @@ fn checkpointer(cluster: &Shared, harness: &Harness) -> Checkpointer {
 
 /// The clients and the brokers.
 impl World<'_> {
-    fn writer(&self) -> Arc<Writer> {
+    fn writer(&self) -> Arc<LeaderWriter> {
         Arc::clone(&self.cluster.borrow_mut().leader().writer)
     }
 
@@ -375,7 +375,7 @@ impl World<'_> {
         objects.set_unreadable(&name, None);
     }
 
-    fn restore(&mut self, chosen: Vec<Chosen>) -> Vec<LogRepair> {
+    fn restore(&mut self, chosen: Vec<ChosenOutcome>) -> Vec<LogRepair> {
         self.skip(1_000);
         let mut cluster = self.cluster.borrow_mut();
         cluster.leader().writer.end(KILLED);
@@ -423,13 +423,13 @@ impl World<'_> {
     }
 
     /// The operator finds out what the report cannot tell.
-    fn true_outcomes(&self, repairs: &[LogRepair]) -> Vec<Chosen> {
+    fn true_outcomes(&self, repairs: &[LogRepair]) -> Vec<ChosenOutcome> {
         let mut chosen = Vec::new();
         for log in repairs {
             for offset in log.unknown.iter().map(|it| &it.offset) {
                 let is_it = |(index, own): &(usize, Offset)| log.dir == format!("t-{index}") && own == offset;
                 let outcome = self.transactions.iter().find(|it| it.records.iter().any(is_it)).unwrap().outcome;
-                chosen.push(Chosen { dir: log.dir.clone().into(), offset: *offset, outcome });
+                chosen.push(ChosenOutcome { dir: log.dir.clone().into(), offset: *offset, outcome });
             }
         }
         chosen

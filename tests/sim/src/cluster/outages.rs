@@ -4,7 +4,7 @@
 //! soon after its lease, and the followers without the database follow.
 
 use oncelog_engine::Now;
-use oncelog_runtime::cluster::Candidacy;
+use oncelog_runtime::cluster::CandidacyStep;
 
 use super::Rates;
 use super::members::{Member, TICK_MS, World};
@@ -50,8 +50,8 @@ pub(super) fn run(seed: u64) {
             let fate = fates[at - 1];
             if fate == Fate::HasDatabase || !away[at].contains(&now.mono_ms) {
                 match member.candidate.step(now).unwrap() {
-                    Candidacy::Follows(candidate, _) => member.candidate = candidate,
-                    Candidacy::Leads(_) => {
+                    CandidacyStep::Follows(candidate, _) => member.candidate = candidate,
+                    CandidacyStep::Leads(_) => {
                         assert_eq!(fate, Fate::HasDatabase, "a leader that waits is deposed");
                         has_successor = true;
                         continue;

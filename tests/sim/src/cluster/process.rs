@@ -9,12 +9,13 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use oncelog_cluster::backend::{
-    Bounds, Halt, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
+    BucketObjects, ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, ListedObject, MemberRoster,
+    RosterRow, SharedJournal, Unavailable,
 };
-use oncelog_cluster::members::Contact;
-use oncelog_cluster::members::settings::Settings;
+use oncelog_cluster::members::MemberContact;
+use oncelog_cluster::members::settings::MemberSettings;
 use oncelog_cluster::memory::{JournalFault, MemJournal, MemObjects, first_entries};
-use oncelog_cluster::{FORMAT, Limits, Setup, Timing, Writer};
+use oncelog_cluster::{ClusterLimits, ClusterSetup, ClusterTiming, FORMAT, LeaderWriter};
 use oncelog_engine::Now;
 use oncelog_store::faults::Operation;
 use oncelog_store::mem_disk::MemDisk;
@@ -43,7 +44,7 @@ impl SimTiming {
     }
 }
 
-impl Timing for SimTiming {
+impl ClusterTiming for SimTiming {
     fn now(&self) -> Now {
         *self.now.lock()
     }
@@ -61,18 +62,18 @@ pub struct Process {
     pub(super) format: u8,
     /// A read returns at most this many groups, as if they were large.
     pub(super) frames_per_read: usize,
-    pub(super) settings: Option<Arc<Settings>>,
+    pub(super) settings: Option<Arc<MemberSettings>>,
     number: i64,
     journal: MemJournal,
     objects: MemObjects,
     timing: Arc<SimTiming>,
-    limits: Limits,
+    limits: ClusterLimits,
     life: Arc<Mutex<Life>>,
 }
 
 #[derive(Default)]
 struct Life {
-    writer: Weak<Writer>,
+    writer: Weak<LeaderWriter>,
     /// How many more entries it appends before it dies.
     entries_left: Option<usize>,
     /// The highest group that it has tried to append, and the entries up to there.
@@ -88,7 +89,7 @@ impl Process {
         number: i64,
         (journal, objects): (&MemJournal, &MemObjects),
         timing: &Arc<SimTiming>,
-        limits: Limits,
+        limits: ClusterLimits,
     ) -> Self {
         let (journal, objects, timing) = (journal.clone(), objects.clone(), Arc::clone(timing));
         let (cache, life, frames_per_read) = (small_disk(), Arc::default(), usize::MAX);
@@ -107,9 +108,9 @@ impl Process {
         }
     }
 
-    pub(super) fn setup(&self) -> Setup {
+    pub(super) fn setup(&self) -> ClusterSetup {
         let connection = self.clone();
-        Setup {
+        ClusterSetup {
             connect: Arc::new(move || Box::new(connection.clone())),
             objects: Arc::new(self.clone()),
             cache: Arc::new(self.cache.clone()),
@@ -121,11 +122,11 @@ impl Process {
             limits: self.limits,
             sizes: crate::sizes::CLUSTER,
             format: self.format,
-            contact: Some(Contact {
+            contact: Some(MemberContact {
                 lease_ms: LEASE_MS,
                 certificate: self.certificate(),
                 settings: self.settings.clone(),
-                ..Contact::default()
+                ..MemberContact::default()
             }),
             has_download_threads: false,
         }
@@ -135,7 +136,7 @@ impl Process {
         [self.number.to_le_bytes()[0]; 32]
     }
 
-    pub(super) fn leads_as(&self, writer: &Arc<Writer>) {
+    pub(super) fn leads_as(&self, writer: &Arc<LeaderWriter>) {
         *self.life.lock() = Life { writer: Arc::downgrade(writer), highest: writer.position(), ..Life::default() };
     }
 
@@ -172,19 +173,19 @@ impl Process {
 }
 
 impl SharedJournal for Process {
-    fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {
+    fn identity(&mut self) -> Result<Option<ClusterIdentity>, Unavailable> {
         self.journal.identity()
     }
 
-    fn create(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+    fn create(&mut self, id: &str, first: &FrameRow) -> Result<(), Unavailable> {
         self.journal.create(id, first)
     }
 
-    fn recreate(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+    fn recreate(&mut self, id: &str, first: &FrameRow) -> Result<(), Unavailable> {
         self.journal.recreate(id, first)
     }
 
-    fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
+    fn append(&mut self, after: FramePosition, row: &FrameRow) -> Result<bool, Unavailable> {
         let act = self.life.lock().before_append.take();
         act.into_iter().for_each(|act| act());
         let mut life = self.life.lock();
@@ -203,25 +204,25 @@ impl SharedJournal for Process {
         self.journal.append(after, &shorter).and(Err(Unavailable::new(KILLED.to_owned())))
     }
 
-    fn read(&mut self, after: Position) -> Result<Vec<Row>, Unavailable> {
+    fn read(&mut self, after: FramePosition) -> Result<Vec<FrameRow>, Unavailable> {
         Ok(self.journal.read(after)?.into_iter().take(self.frames_per_read).collect())
     }
 
-    fn contains(&mut self, at: Position) -> Result<bool, Unavailable> {
+    fn contains(&mut self, at: FramePosition) -> Result<bool, Unavailable> {
         self.journal.contains(at)
     }
 
-    fn bounds(&mut self) -> Result<Bounds, Unavailable> {
+    fn bounds(&mut self) -> Result<JournalBounds, Unavailable> {
         let act = self.life.lock().before_bounds.take();
         act.into_iter().for_each(|act| act());
         self.journal.bounds()
     }
 
-    fn trim(&mut self, at: Position) -> Result<bool, Unavailable> {
+    fn trim(&mut self, at: FramePosition) -> Result<bool, Unavailable> {
         self.journal.trim(at)
     }
 
-    fn announce(&mut self, me: Option<&Member>, leads: bool) -> Result<Roster, Unavailable> {
+    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<MemberRoster, Unavailable> {
         self.journal.announce(me, leads)
     }
 
@@ -233,12 +234,12 @@ impl SharedJournal for Process {
         self.journal.forget(node, trace)
     }
 
-    fn halt(&mut self, halt: &Halt) -> Result<(), Unavailable> {
+    fn halt(&mut self, halt: &HaltReason) -> Result<(), Unavailable> {
         self.journal.halt(halt)
     }
 }
 
-impl Objects for Process {
+impl BucketObjects for Process {
     fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
         self.bucket()?.put(name, bytes)
     }
@@ -247,11 +248,11 @@ impl Objects for Process {
         self.bucket()?.get(name, range)
     }
 
-    fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
+    fn list(&self, folder: &str) -> Result<Vec<ListedObject>, Unavailable> {
         self.bucket()?.list(folder)
     }
 
-    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<ListedObject>, Unavailable> {
         self.bucket()?.list_after(folder, after, most)
     }
 

@@ -11,10 +11,10 @@ use oncelog_engine::fetch::replicas::refusal_on_follower;
 use oncelog_engine::fetch::{FetchPosition, check_position};
 use oncelog_engine::log::loss::LossNote;
 use oncelog_engine::{Offset, PartitionId, Refusal};
-use oncelog_runtime::cluster::{LogFollower, Membership, Opened, Opening};
+use oncelog_runtime::cluster::{ClusterMembership, LogFollower, LogOpening, OpenedLog};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::{ReadBatch, committed_of, try_read_span};
-use oncelog_runtime::owners::partition::published::{Availability, Published, SharedPartition};
+use oncelog_runtime::owners::partition::published::{Availability, PartitionView, SharedPartition};
 use oncelog_runtime::owners::partition::readable::bounds;
 use oncelog_store::disk::Disk;
 use oncelog_store::log::ReadMode;
@@ -29,17 +29,17 @@ use crate::told::Told;
 const SPAN: i64 = 60;
 
 struct Reader {
-    membership: Arc<Membership>,
+    membership: Arc<ClusterMembership>,
     logs: LogFollower,
-    openings: Vec<Opening>,
-    opened: Vec<Opened>,
+    openings: Vec<LogOpening>,
+    opened: Vec<OpenedLog>,
     told: Told,
 }
 
 /// One Fetch under both isolation levels.
 struct Served {
     part: PartitionId,
-    view: Published,
+    view: PartitionView,
     from: Offset,
     end: Offset,
     stable_end: Offset,
@@ -91,7 +91,7 @@ impl Cluster {
             return;
         }
         openings.extend(logs.step(follower, harness.now).expect("a follower reads its catalog"));
-        opened.extend(openings.extract_if(.., |_| !self.dice.once_in(4)).map(Opening::run));
+        opened.extend(openings.extract_if(.., |_| !self.dice.once_in(4)).map(LogOpening::run));
         opened.extract_if(.., |_| !self.dice.once_in(4)).for_each(|opened| logs.finish(opened, harness.now));
         let Some(shared) = membership.logs.want(part).filter(|it| it.published().availability == Availability::Open)
         else {
@@ -99,7 +99,7 @@ impl Cluster {
         };
         told.view(part, shared.published());
         check_position_of_leader(&shared, harness.published(part));
-        let Published { log_start, high_watermark, .. } = shared.published();
+        let PartitionView { log_start, high_watermark, .. } = shared.published();
         assert!(log_start <= high_watermark, "a follower's log starts at {log_start}, beyond its end");
         let back = if self.dice.once_in(3) { high_watermark - log_start } else { SPAN / 2 };
         let from = (high_watermark - self.dice.ms(back + 1)).max(log_start);
@@ -115,7 +115,7 @@ impl Cluster {
 }
 
 /// A consumer that has read everything on the leader must not lose its position on a follower.
-fn check_position_of_leader(follower: &SharedPartition, leader: Published) {
+fn check_position_of_leader(follower: &SharedPartition, leader: PartitionView) {
     let position = FetchPosition { offset: leader.high_watermark, leader_epoch: -1, last_epoch: -1 };
     let checked =
         check_position(&position, &bounds(&follower.published()).unwrap(), follower.leader_epoch, |_| (-1, -1));
@@ -170,7 +170,7 @@ impl Reading {
         }
     }
 
-    fn compare(&mut self, harness: &Harness, served: &Served, view: Published) {
+    fn compare(&mut self, harness: &Harness, served: &Served, view: PartitionView) {
         let Served { part, from, end, stable_end, all, committed, .. } = served;
         let from = view.log_start.max(*from);
         let own = [

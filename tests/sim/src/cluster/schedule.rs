@@ -1,4 +1,4 @@
-//! Runs the server's own [`Candidate`] and [`Checkpointer`] in simulated time, through kills and outages.
+//! Runs the server's own [`LeaderCandidate`] and [`Checkpointer`] in simulated time, through kills and outages.
 //!
 //! A leader that lives keeps the lead, one that ends is replaced in time, and checkpoints keep the journal small.
 
@@ -7,11 +7,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_cluster::memory::{BucketFault, JournalFault};
-use oncelog_cluster::{ClusterDisk, Writer};
+use oncelog_cluster::{ClusterDisk, LeaderWriter};
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{Candidacy, Candidate, Checkpointer, Leadership, Schedule, Upkeep};
+use oncelog_runtime::cluster::{
+    CandidacyStep, CheckpointSchedule, Checkpointer, JournalUpkeep, LeaderCandidate, Leadership,
+};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, File, read_file};
 
@@ -19,7 +21,8 @@ use super::process::{LEASE_MS, Process};
 use super::{Cluster, KILLED, Rates};
 
 const TICK_MS: i64 = 200;
-const SCHEDULE: Schedule = Schedule { interval_ms: 4_000, journal_bytes: 1 << 20, history_ms: 20_000 };
+const SCHEDULE: CheckpointSchedule =
+    CheckpointSchedule { interval_ms: 4_000, journal_bytes: 1 << 20, history_ms: 20_000 };
 const PATH: &str = "t-0/0.log";
 
 struct Leader {
@@ -34,7 +37,7 @@ struct World {
     metrics: Arc<Metrics>,
     now: Now,
     leader: Option<Leader>,
-    candidates: Vec<(Box<Candidate>, Process)>,
+    candidates: Vec<(Box<LeaderCandidate>, Process)>,
     /// The file as it was confirmed. Each tick of a leader adds a byte.
     confirmed: Vec<u8>,
     is_database_away: bool,
@@ -72,7 +75,7 @@ impl World {
         self.leader.as_ref().expect("a leader")
     }
 
-    fn writer(&self) -> &Arc<Writer> {
+    fn writer(&self) -> &Arc<LeaderWriter> {
         &self.leader().leadership.writer
     }
 
@@ -91,8 +94,8 @@ impl World {
         }
         for (candidate, process) in std::mem::take(&mut self.candidates) {
             match candidate.step(self.now) {
-                Ok(Candidacy::Follows(candidate, _)) => self.candidates.push((candidate, process)),
-                Ok(Candidacy::Leads(writer)) => self.lead(writer),
+                Ok(CandidacyStep::Follows(candidate, _)) => self.candidates.push((candidate, process)),
+                Ok(CandidacyStep::Leads(writer)) => self.lead(writer),
                 Err(StoreError::Broken(why)) if why.contains("fallen behind") => {}
                 Err(error) => panic!("a follower fails: {error}"),
             }
@@ -103,7 +106,7 @@ impl World {
         (0..ms / TICK_MS).for_each(|_| self.tick(true));
     }
 
-    fn lead(&mut self, writer: Arc<Writer>) {
+    fn lead(&mut self, writer: Arc<LeaderWriter>) {
         assert!(self.leader.is_none(), "a leader that lives is deposed at {} ms", self.now.mono_ms);
         let (disk, path) = (ClusterDisk::new(Arc::clone(&writer)), Path::new(PATH));
         let file = if self.confirmed.is_empty() {
@@ -121,7 +124,7 @@ impl World {
         while self.candidates.len() < 2 {
             let (follower, process) = self.cluster.start_follower().expect("a broker that starts");
             self.candidates.push((
-                Candidate::new(
+                LeaderCandidate::new(
                     *follower,
                     self.cluster.membership(),
                     Arc::new(self.config.clone()),
@@ -204,7 +207,10 @@ impl World {
     fn without_bucket(&mut self, ms: i64) {
         self.cluster.objects.set_away(true);
         self.run_for(ms + SCHEDULE.interval_ms);
-        assert!(self.leader().leadership.problem(Upkeep::Checkpoint).is_some(), "a failed checkpoint is not shown");
+        assert!(
+            self.leader().leadership.problem(JournalUpkeep::Checkpoint).is_some(),
+            "a failed checkpoint is not shown"
+        );
         self.cluster.objects.set_away(false);
     }
 

@@ -1,4 +1,4 @@
-//! Sets the database, the bucket or both back to earlier copies, for `run/setbacks.rs`. The server's own [`Candidate`] and
+//! Sets the database, the bucket or both back to earlier copies, for `run/setbacks.rs`. The server's own [`LeaderCandidate`] and
 //! [`BucketHeartbeat`] then decide how the cluster goes on. After a setback of the database alone, an operator restores only if they
 //! say so. After one of the bucket, the operator follows the advice of `cluster restore`.
 
@@ -7,14 +7,14 @@ use std::sync::Arc;
 use oncelog_cluster::backend::Outage;
 use oncelog_cluster::memory::MemJournal;
 use oncelog_cluster::{
-    BEHIND, Bucket, ClusterDisk, EmergencySnapshot, Fenced, Follower, JoinError, Pace, REPAIR_MS, RestoreRequest,
-    Restored, Writer, preview, restore,
+    BEHIND, Bucket, ClusterDisk, EmergencySnapshot, JoinError, JournalFollower, LeaderPace, LeaderWriter, REPAIR_MS,
+    RestoreFencing, RestoreRequest, RestoreResult, preview, restore,
 };
 use oncelog_config::{Config, DatabaseReplication};
 use oncelog_engine::Now;
 use oncelog_engine::log::loss::GapSize;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{BucketHeartbeat, Candidacy, Candidate, Leadership};
+use oncelog_runtime::cluster::{BucketHeartbeat, CandidacyStep, LeaderCandidate, Leadership};
 use oncelog_runtime::harness::Harness;
 use oncelog_store::{StoreError, restored};
 
@@ -22,7 +22,7 @@ use super::process::{LEASE_MS, Process};
 use super::{BucketCopy, Cluster, KILLED, Leader};
 
 const TICK_MS: i64 = 500;
-const PACE: Pace = Pace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS };
+const PACE: LeaderPace = LeaderPace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS };
 /// By then a broker has repaired the loss, halted the cluster or claimed the lead, if any does.
 const SETTLED_MS: i64 = REPAIR_MS + 5 * LEASE_MS;
 /// This is more than any partition of a run receives.
@@ -41,7 +41,7 @@ pub struct DatabaseCopy {
 
 impl DatabaseCopy {
     /// Whether the writer can append all later frames again.
-    fn is_repaired_by(&self, writer: &Writer) -> bool {
+    fn is_repaired_by(&self, writer: &LeaderWriter) -> bool {
         if writer.replicated_state().writer_id() != self.writer || writer.check().is_err() {
             return false;
         }
@@ -93,7 +93,7 @@ struct Setback<'a> {
     config: Arc<Config>,
     metrics: Arc<Metrics>,
     now: Now,
-    candidates: Vec<(Box<Candidate>, Process)>,
+    candidates: Vec<(Box<LeaderCandidate>, Process)>,
     /// Whether a broker has said that the database is behind.
     is_told: bool,
     /// The leader that has claimed a vacant journal, as after a resignation.
@@ -168,7 +168,7 @@ impl Leader {
     }
 }
 
-fn is_rescued(writer: &Writer) -> bool {
+fn is_rescued(writer: &LeaderWriter) -> bool {
     let Ok(mut rescue) = EmergencySnapshot::begin(writer) else { return false };
     loop {
         match rescue.step(writer) {
@@ -180,11 +180,11 @@ fn is_rescued(writer: &Writer) -> bool {
 }
 
 impl Setback<'_> {
-    fn leadership(&self, writer: &Arc<Writer>) -> Arc<Leadership> {
+    fn leadership(&self, writer: &Arc<LeaderWriter>) -> Arc<Leadership> {
         Arc::new(Leadership::new(Arc::clone(writer), self.cluster.membership(), &self.config.cluster))
     }
 
-    fn sign(&self, writer: &Arc<Writer>) {
+    fn sign(&self, writer: &Arc<LeaderWriter>) {
         let mut bucket_heartbeat = BucketHeartbeat::new(self.leadership(writer), PACE);
         // A fail-over may have broken the connection of the first attempt.
         (0..2).for_each(|_| _ = bucket_heartbeat.step());
@@ -289,7 +289,7 @@ impl Setback<'_> {
             self.restore_as_advised(gap_size)
         });
         let restored = restored.unwrap_or_else(|error| panic!("a restore fails: {error}"));
-        assert_eq!((restored.missing_objects, restored.fenced), (0, Fenced::Everybody), "{restored:?}");
+        assert_eq!((restored.missing_objects, restored.fenced), (0, RestoreFencing::Everybody), "{restored:?}");
         if let Some(name) = unreadable {
             self.cluster.objects.set_unreadable(&name, None);
         }
@@ -312,7 +312,7 @@ impl Setback<'_> {
     }
 
     /// It needs `force` to skip the watch for a leader, but takes the whole state that is offered.
-    fn restore_as_advised(&mut self, gap_size: GapSize) -> Result<Restored, StoreError> {
+    fn restore_as_advised(&mut self, gap_size: GapSize) -> Result<RestoreResult, StoreError> {
         let mut request =
             RestoreRequest { skips_leader_check: true, accepts_loss: true, gap_size, ..RestoreRequest::default() };
         self.cluster.journal.clear_faults();
@@ -339,9 +339,9 @@ impl Setback<'_> {
     }
 
     /// The bucket does not answer a candidate that `is_blind` in time.
-    fn add(&mut self, follower: Follower, process: Process, is_blind: bool) {
+    fn add(&mut self, follower: JournalFollower, process: Process, is_blind: bool) {
         let (membership, config) = (self.cluster.membership(), Arc::clone(&self.config));
-        let mut candidate = Candidate::new(follower, membership, config, Arc::clone(&self.metrics));
+        let mut candidate = LeaderCandidate::new(follower, membership, config, Arc::clone(&self.metrics));
         if is_blind {
             candidate.read_evidence_with(Box::new(|_| None));
         }
@@ -351,7 +351,7 @@ impl Setback<'_> {
     /// Tries to start a broker, and returns whether it has joined.
     fn start(&mut self) -> bool {
         let process = self.cluster.process();
-        match Follower::join(&process.setup()) {
+        match JournalFollower::join(&process.setup()) {
             Ok(follower) => self.add(follower, process, false),
             Err(JoinError::Behind(..)) => {
                 self.is_told = true;
@@ -366,7 +366,7 @@ impl Setback<'_> {
         true
     }
 
-    fn await_leader(&mut self) -> Option<(Arc<Writer>, Process)> {
+    fn await_leader(&mut self) -> Option<(Arc<LeaderWriter>, Process)> {
         let mut has_started = false;
         for _ in 0..SETTLED_MS / TICK_MS {
             self.now = Now { mono_ms: self.now.mono_ms + TICK_MS, wall_ms: self.now.wall_ms + TICK_MS };
@@ -375,12 +375,12 @@ impl Setback<'_> {
             for (candidate, process) in std::mem::take(&mut self.candidates) {
                 let was_vacant = candidate.is_vacant();
                 match candidate.step(self.now) {
-                    Ok(Candidacy::Leads(writer)) if was_vacant => {
+                    Ok(CandidacyStep::Leads(writer)) if was_vacant => {
                         self.leader_after_vacancy = Some(writer.replicated_state().writer_id());
                         return Some((writer, process));
                     }
-                    Ok(Candidacy::Leads(writer)) => return Some((writer, process)),
-                    Ok(Candidacy::Follows(candidate, _)) => {
+                    Ok(CandidacyStep::Leads(writer)) => return Some((writer, process)),
+                    Ok(CandidacyStep::Follows(candidate, _)) => {
                         self.is_told |= candidate.status().contains(BEHIND);
                         self.candidates.push((candidate, process));
                     }

@@ -7,11 +7,14 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use oncelog_cluster::memory::MemJournal;
-use oncelog_cluster::{Bucket, Claimed, Follower, Pace, RestoreRequest, Setup, Timing, Writer, leave, restore};
+use oncelog_cluster::{
+    Bucket, ClaimResult, ClusterSetup, ClusterTiming, JournalFollower, LeaderPace, LeaderWriter, RestoreRequest, leave,
+    restore,
+};
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{BucketHeartbeat, Checkpointer, Leadership, Membership, Schedule};
+use oncelog_runtime::cluster::{BucketHeartbeat, CheckpointSchedule, Checkpointer, ClusterMembership, Leadership};
 
 use super::process::{LEASE_MS, SimTiming};
 use super::{Cluster, ID, KILLED, Rates};
@@ -79,7 +82,7 @@ struct Leader {
 }
 
 struct Successor {
-    follower: Box<Follower>,
+    follower: Box<JournalFollower>,
     release: Release,
     claim_mono_ms: i64,
 }
@@ -87,7 +90,7 @@ struct Successor {
 /// The brokers, which go on while the command waits.
 struct Production {
     timing: Arc<SimTiming>,
-    membership: Arc<Membership>,
+    membership: Arc<ClusterMembership>,
     metrics: Arc<Metrics>,
     config: Config,
     leader: Option<Leader>,
@@ -101,7 +104,7 @@ struct Operator {
     skew_ms: i64,
 }
 
-impl Timing for Operator {
+impl ClusterTiming for Operator {
     fn now(&self) -> Now {
         let now = self.production.lock().timing.now();
         Now { wall_ms: now.wall_ms + self.skew_ms, ..now }
@@ -113,14 +116,14 @@ impl Timing for Operator {
 }
 
 impl Production {
-    fn pace(&self) -> Pace {
-        Pace { checkpoint_interval_ms: self.config.cluster.checkpoint_interval_ms, lease_ms: LEASE_MS }
+    fn pace(&self) -> LeaderPace {
+        LeaderPace { checkpoint_interval_ms: self.config.cluster.checkpoint_interval_ms, lease_ms: LEASE_MS }
     }
 
-    fn lead(&mut self, writer: Arc<Writer>, release: Release) {
+    fn lead(&mut self, writer: Arc<LeaderWriter>, release: Release) {
         let leadership = Arc::new(Leadership::new(writer, Arc::clone(&self.membership), &self.config.cluster));
         let interval_ms = self.config.cluster.checkpoint_interval_ms;
-        let schedule = Schedule { interval_ms, journal_bytes: 1 << 30, history_ms: DAY_MS };
+        let schedule = CheckpointSchedule { interval_ms, journal_bytes: 1 << 30, history_ms: DAY_MS };
         let now = self.timing.now();
         self.leader = Some(Leader {
             checkpointer: Checkpointer::new(Arc::clone(&leadership), schedule, Arc::clone(&self.metrics), now),
@@ -141,7 +144,7 @@ impl Production {
         self.timing.set(now);
         if let Some(Successor { follower, release, .. }) = self.successor.take_if(|it| it.claim_mono_ms <= now.mono_ms)
         {
-            let Ok(Claimed::Won(writer)) = follower.claim() else { panic!("nobody takes over") };
+            let Ok(ClaimResult::Won(writer)) = follower.claim() else { panic!("nobody takes over") };
             self.lead(writer, release);
         }
         let Some(leader) = &mut self.leader else { return };
@@ -217,9 +220,9 @@ fn play(dice: &mut Dice, case: (Release, Fate, Given, Option<&str>)) {
     assert_eq!(signs, usize::from(release == Release::This), "{case:?}");
 
     let skew_ms = dice.pick(&[0, -DAY_MS, DAY_MS]);
-    let timing: Arc<dyn Timing> = Arc::new(Operator { production: Mutex::new(production), skew_ms });
+    let timing: Arc<dyn ClusterTiming> = Arc::new(Operator { production: Mutex::new(production), skew_ms });
     let mut setup =
-        || Setup { connect: journal.unaffected(), timing: Arc::clone(&timing), ..cluster.process().setup() };
+        || ClusterSetup { connect: journal.unaffected(), timing: Arc::clone(&timing), ..cluster.process().setup() };
     // The command's own interval says nothing about the cluster.
     let request = RestoreRequest { lease_ms: LEASE_MS.unsigned_abs(), ..RestoreRequest::default() };
     let said = restore(&setup(), request, &|_| {}).err().map(|error| error.to_string());

@@ -7,22 +7,25 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::MEMBER_MS;
-use oncelog_cluster::{Checkpoint, Follower};
+use oncelog_cluster::{CheckpointRun, JournalFollower};
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{Candidacy, Candidate, Leadership, Membership, Settings, Strictness};
+use oncelog_runtime::cluster::{
+    AclStrictness, CandidacyStep, ClusterMembership, LeaderCandidate, Leadership, MemberSettings,
+};
 use oncelog_store::StoreError;
 
 use super::process::LEASE_MS;
 use super::{Cluster, KILLED, Rates};
 
 const TICK_MS: i64 = 250;
-const LEVELS: [Strictness; 4] = [Strictness::Off, Strictness::AllowsUnlisted, Strictness::Strict, Strictness::Strict];
+const LEVELS: [AclStrictness; 4] =
+    [AclStrictness::Off, AclStrictness::AllowsUnlisted, AclStrictness::Strict, AclStrictness::Strict];
 
 enum Role {
     Down,
-    Follows(Box<Candidate>, Arc<Membership>, Arc<Config>),
+    Follows(Box<LeaderCandidate>, Arc<ClusterMembership>, Arc<Config>),
     Leads(Box<Leadership>),
 }
 
@@ -31,13 +34,13 @@ struct World {
     metrics: Arc<Metrics>,
     now: Now,
     /// How strict the cluster is according to what the database has confirmed.
-    confirmed: Strictness,
+    confirmed: AclStrictness,
 }
 
 pub(super) fn run(seed: u64) {
     let cluster = Cluster::new(seed, Rates { database_faults: 40, ..Rates::default() });
     let metrics = Arc::new(Metrics::new(&Config::builtin(), &[]).unwrap());
-    let mut world = World { cluster, metrics, now: Now::default(), confirmed: Strictness::Off };
+    let mut world = World { cluster, metrics, now: Now::default(), confirmed: AclStrictness::Off };
     let mut roles = [Role::Down, Role::Down, Role::Down];
     for _ in 0..400 {
         world.cluster.inject_faults();
@@ -54,14 +57,14 @@ pub(super) fn run(seed: u64) {
     world.cluster.calm();
     roles = world.restore(roles);
     for _ in 0..(4 * MEMBER_MS + 4 * LEASE_MS) / TICK_MS {
-        roles = world.tick(roles, Some(Strictness::Strict));
+        roles = world.tick(roles, Some(AclStrictness::Strict));
     }
-    assert_eq!(world.confirmed, Strictness::Strict, "the cluster does not become as strict as its members");
+    assert_eq!(world.confirmed, AclStrictness::Strict, "the cluster does not become as strict as its members");
 }
 
 impl World {
     /// With `only`, no broker dies, and all that start are so strict.
-    fn tick(&mut self, roles: [Role; 3], only: Option<Strictness>) -> [Role; 3] {
+    fn tick(&mut self, roles: [Role; 3], only: Option<AclStrictness>) -> [Role; 3] {
         self.now = Now { mono_ms: self.now.mono_ms + TICK_MS, wall_ms: self.now.wall_ms + TICK_MS };
         self.cluster.set_time(self.now);
         let mut node = 0;
@@ -98,25 +101,31 @@ impl World {
         roles
     }
 
-    fn start(&mut self, node: i32, only: Option<Strictness>) -> Role {
+    fn start(&mut self, node: i32, only: Option<AclStrictness>) -> Role {
         let strictness = only.unwrap_or_else(|| self.cluster.dice.pick(&LEVELS));
         let (settings, mut process) =
-            (Arc::new(Settings { strictness, ..Settings::default() }), self.cluster.process());
+            (Arc::new(MemberSettings { strictness, ..MemberSettings::default() }), self.cluster.process());
         process.node = node;
         process.settings = Some(Arc::clone(&settings));
-        let Ok(follower) = Follower::start(&process.setup()) else { return Role::Down };
+        let Ok(follower) = JournalFollower::start(&process.setup()) else { return Role::Down };
         let mut config = Config::builtin();
         config.cluster.relax_acls = self.cluster.dice.once_in(5);
-        let (membership, config) = (Arc::new(Membership::new(self.cluster.timing.clone(), settings)), Arc::new(config));
+        let (membership, config) =
+            (Arc::new(ClusterMembership::new(self.cluster.timing.clone(), settings)), Arc::new(config));
         let candidate =
-            Candidate::new(follower, Arc::clone(&membership), Arc::clone(&config), Arc::clone(&self.metrics));
+            LeaderCandidate::new(follower, Arc::clone(&membership), Arc::clone(&config), Arc::clone(&self.metrics));
         Role::Follows(candidate, membership, config)
     }
 
-    fn follow(&mut self, candidate: Box<Candidate>, membership: Arc<Membership>, config: Arc<Config>) -> Role {
+    fn follow(
+        &mut self,
+        candidate: Box<LeaderCandidate>,
+        membership: Arc<ClusterMembership>,
+        config: Arc<Config>,
+    ) -> Role {
         match candidate.step(self.now) {
-            Ok(Candidacy::Follows(candidate, _)) => Role::Follows(candidate, membership, config),
-            Ok(Candidacy::Leads(writer)) => {
+            Ok(CandidacyStep::Follows(candidate, _)) => Role::Follows(candidate, membership, config),
+            Ok(CandidacyStep::Leads(writer)) => {
                 let own = membership.settings().strictness;
                 assert!(own >= self.confirmed || config.cluster.relax_acls, "{own:?} leads after {:?}", self.confirmed);
                 // Its first group lowers the cluster, and may be stored although its answer is lost.
@@ -140,7 +149,7 @@ impl World {
         for member in leadership.membership.view().members.iter().filter(|_| has_risen) {
             assert!(member.settings().unwrap().strictness >= self.confirmed, "node {} is shut out", member.node);
         }
-        if dies || has_risen && self.confirmed < Strictness::Strict {
+        if dies || has_risen && self.confirmed < AclStrictness::Strict {
             leadership.writer.end(KILLED);
             return Role::Down;
         }
@@ -152,7 +161,7 @@ impl World {
         for role in roles {
             let Role::Leads(leadership) = role else { continue };
             let writer = Arc::clone(&leadership.writer);
-            let taken = Checkpoint::begin(&writer).and_then(|mut checkpoint| {
+            let taken = CheckpointRun::begin(&writer).and_then(|mut checkpoint| {
                 while checkpoint.step(&writer)?.is_none() {}
                 Ok(())
             });

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::pin::Pin;
 
 use oncelog_config::Config;
-use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::catalog::{CreateTopic, ResourceKind};
-use oncelog_engine::group::share::letters::{ENABLE_CONFIG, OFFSET_HEADER, Packing};
+use oncelog_engine::group::share::letters::{ENABLE_CONFIG, LetterPacker, OFFSET_HEADER};
 use oncelog_engine::{Offset, PartitionId, Refusal, ReplyTo};
-use oncelog_runtime::broker::Batch;
+use oncelog_runtime::broker::ValidatedBatch;
 use oncelog_runtime::dead_letters::{BrokerCalls, DeadLetterWriter};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::messages::{Command, Reply};
@@ -23,13 +23,13 @@ pub(super) const TOPIC: &str = "dlq.table";
 
 enum Request {
     Command(Command),
-    Pack(PartitionId, Packing),
-    Append(PartitionId, Batch),
+    Pack(PartitionId, LetterPacker),
+    Append(PartitionId, ValidatedBatch),
 }
 
 enum Answer {
     Reply(Reply),
-    Packed(Packing),
+    Packed(LetterPacker),
 }
 
 impl Counter<Request, Answer> {
@@ -47,14 +47,14 @@ impl BrokerCalls for Counter<Request, Answer> {
         Ok(reply)
     }
 
-    async fn pack(&self, from: PartitionId, packing: Packing) -> Result<Packing, Refusal> {
+    async fn pack(&self, from: PartitionId, packing: LetterPacker) -> Result<LetterPacker, Refusal> {
         let Answer::Packed(packed) = self.unless_refused(Request::Pack(from, packing)).await? else {
             panic!("not packed")
         };
         Ok(packed)
     }
 
-    async fn append(&self, to: PartitionId, batch: Batch) -> Result<(), Refusal> {
+    async fn append(&self, to: PartitionId, batch: ValidatedBatch) -> Result<(), Refusal> {
         let answer = self.unless_refused(Request::Append(to, batch)).await?;
         assert!(
             matches!(answer, Answer::Reply(Reply::Produced(_) | Reply::Duplicate(_))),
@@ -130,7 +130,7 @@ impl Letters {
         for batch in harness.read_span(self.part, 0, view.high_watermark) {
             assert_eq!(batch.marker, None, "T-756: a restore shows a marker in a topic without transactions");
             let bytes = assemble(&batch.header, &batch.payload);
-            for letter in Contents::of(&bytes, usize::MAX).unwrap().records().map(Result::unwrap) {
+            for letter in BatchContents::of(&bytes, usize::MAX).unwrap().records().map(Result::unwrap) {
                 let (_, named) = letter.headers().find(|(name, _)| *name == OFFSET_HEADER.as_bytes()).unwrap();
                 let offset: Offset = str::from_utf8(named.unwrap()).unwrap().parse().unwrap();
                 let copy = letter.key.map(|key| (key.to_vec(), letter.value.map(<[u8]>::to_vec)));
@@ -149,14 +149,14 @@ impl Letters {
     }
 }
 
-fn pack(harness: &Harness, from: PartitionId, mut packing: Packing) -> Option<Answer> {
+fn pack(harness: &Harness, from: PartitionId, mut packing: LetterPacker) -> Option<Answer> {
     let view = Some(harness.published(from)).filter(|view| view.availability == Availability::Open)?;
     while let Some(offset) = packing.wanted() {
         let rest =
             if offset < view.log_start { Vec::new() } else { harness.read_span(from, offset, view.high_watermark) };
         let found = rest.first().filter(|batch| batch.header.base_offset <= offset);
         let bytes = found.map(|batch| assemble(&batch.header, &batch.payload));
-        packing.add_from(bytes.as_ref().map(|bytes| Contents::of(bytes, usize::MAX).unwrap()).as_ref());
+        packing.add_from(bytes.as_ref().map(|bytes| BatchContents::of(bytes, usize::MAX).unwrap()).as_ref());
     }
     Some(Answer::Packed(packing))
 }

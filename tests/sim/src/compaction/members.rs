@@ -6,7 +6,7 @@ use std::sync::Arc;
 use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::group::consumer::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics};
-use oncelog_engine::group::epochs::Sender;
+use oncelog_engine::group::epochs::HeartbeatSender;
 use oncelog_engine::{MemberClaim, Offset, PartitionId, Refusal, ReplyTo};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::at;
@@ -212,7 +212,7 @@ impl Member {
         let owned = self.assigned.iter().map(|part| harness.catalog.part(*part).unwrap());
         let is_full = !std::mem::take(&mut self.is_informed);
         HeartbeatRequest {
-            sender: Sender {
+            sender: HeartbeatSender {
                 member: format!("m{number}").into(),
                 epoch: self.epoch,
                 instance: None,

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use oncelog_engine::group::epochs::Sender;
+use oncelog_engine::group::epochs::HeartbeatSender;
 use oncelog_engine::group::streams::{
-    Creation, Duty, InternalTopic, OwnedTasks, Role, StatedTopology, StreamsOutcome, StreamsReply, StreamsRequest,
-    Subtopology, Task, TaskIds, Topology,
+    AssignedTask, InternalTopic, OwnedTasks, StatedTopology, StreamsOutcome, StreamsReply, StreamsRequest, StreamsTask,
+    Subtopology, TaskIds, TaskRole, TopicCreation, Topology,
 };
 use oncelog_engine::{MemberClaim, Refusal, ReplyTo};
 use oncelog_runtime::harness::Harness;
@@ -29,11 +29,11 @@ const DUTIES: usize = 4 + 4 + 1;
 struct Thread {
     /// 0 while it is not in the group.
     epoch: i32,
-    assigned: BTreeSet<Duty>,
+    assigned: BTreeSet<AssignedTask>,
     /// It gives up a revoked task only when it sends its next heartbeat.
-    working: BTreeSet<Duty>,
+    working: BTreeSet<AssignedTask>,
     /// What its last answered heartbeat has reported.
-    reported: Option<BTreeSet<Duty>>,
+    reported: Option<BTreeSet<AssignedTask>>,
     /// Until then the broker must not remove it, whether it restarts or not.
     safe_until_ms: i64,
     asleep_until_ms: i64,
@@ -44,11 +44,11 @@ struct Thread {
 enum Asked {
     Heartbeat {
         sent_ms: i64,
-        owned: BTreeSet<Duty>,
+        owned: BTreeSet<AssignedTask>,
     },
     Leave,
     /// With the epoch that it claims.
-    Commit(Task, i32),
+    Commit(StreamsTask, i32),
 }
 
 pub(super) struct Threads {
@@ -56,9 +56,9 @@ pub(super) struct Threads {
     topology: Arc<Topology>,
     asked: VecDeque<(ReplyTo, usize, Asked)>,
     /// The thread that was last told to run each task.
-    owners: BTreeMap<Task, usize>,
+    owners: BTreeMap<StreamsTask, usize>,
     /// Commits that the network holds back: the thread, its epoch then, and the task.
-    delayed: Vec<(usize, i32, Task)>,
+    delayed: Vec<(usize, i32, StreamsTask)>,
     /// Calm threads neither leave nor stall.
     pub(super) is_calm: bool,
 }
@@ -114,7 +114,8 @@ impl Threads {
         if self.asked.iter().any(|(_, asker, _)| *asker == number) || now_ms < thread.asleep_until_ms {
             return;
         }
-        let run = thread.working.iter().nth(dice.index(3 * thread.working.len())).filter(|it| it.role == Role::Active);
+        let run =
+            thread.working.iter().nth(dice.index(3 * thread.working.len())).filter(|it| it.role == TaskRole::Active);
         let (epoch, asked) = match run.copied() {
             _ if !self.is_calm && dice.once_in(40) => return thread.asleep_until_ms = now_ms + dice.ms(2 * SESSION_MS),
             Some(duty) => return self.delayed.push((number, thread.epoch, duty.task)),
@@ -131,7 +132,7 @@ impl Threads {
         self.asked.push_back((harness.send(Command::StreamsHeartbeat(GROUP.into(), request)), number, asked));
     }
 
-    fn commit(&mut self, harness: &mut Harness, number: usize, generation: i32, task: Task) {
+    fn commit(&mut self, harness: &mut Harness, number: usize, generation: i32, task: StreamsTask) {
         let part = harness.catalog.part_id(SOURCES[task.subtopology], task.partition).unwrap();
         let commit = CommitOffsets {
             group: GROUP.into(),
@@ -150,10 +151,10 @@ impl Threads {
             own.map(|it| TaskIds { subtopology: it.task.subtopology.to_string(), partitions: vec![it.task.partition] })
                 .collect()
         };
-        let owned = OwnedTasks { active: list(Role::Active), standby: list(Role::Standby) };
+        let owned = OwnedTasks { active: list(TaskRole::Active), standby: list(TaskRole::Standby) };
         let is_known = thread.reported.take().is_some_and(|reported| reported == thread.assigned);
         StreamsRequest {
-            sender: Sender {
+            sender: HeartbeatSender {
                 member: format!("t{number}").into(),
                 epoch,
                 instance: None,
@@ -171,7 +172,7 @@ impl Threads {
             end_offsets: None,
             endpoint_epoch: 0,
             shuts_down: false,
-            creation: Creation::NotTried,
+            creation: TopicCreation::NotTried,
         }
     }
 
@@ -218,9 +219,9 @@ impl Threads {
         thread.epoch = reply.epoch;
         let Some(lists) = reply.tasks else { return };
         thread.assigned.clear();
-        for (role, ids) in [(Role::Active, lists.active), (Role::Standby, lists.standby)] {
+        for (role, ids) in [(TaskRole::Active, lists.active), (TaskRole::Standby, lists.standby)] {
             for TaskIds { subtopology, partitions } in ids {
-                let task = |partition| Task { subtopology: subtopology.parse().unwrap(), partition };
+                let task = |partition| StreamsTask { subtopology: subtopology.parse().unwrap(), partition };
                 thread.assigned.extend(partitions.into_iter().map(|partition| task(partition).in_role(role)));
             }
         }
@@ -229,14 +230,17 @@ impl Threads {
             let others = self.threads.iter().enumerate().filter(|(at, it)| *at != number && now_ms < it.safe_until_ms);
             for (at, other) in others {
                 let has = |role| other.working.contains(&duty.task.in_role(role));
-                assert!(!(duty.role == Role::Active && has(Role::Active)), "G-806: {duty:?} has two active owners");
+                assert!(
+                    !(duty.role == TaskRole::Active && has(TaskRole::Active)),
+                    "G-806: {duty:?} has two active owners"
+                );
                 let is_sibling = PROCESSES[at] == PROCESSES[number];
                 assert!(
-                    !(is_sibling && (has(Role::Active) || has(Role::Standby))),
+                    !(is_sibling && (has(TaskRole::Active) || has(TaskRole::Standby))),
                     "G-806: a process has {duty:?} twice"
                 );
             }
-            if duty.role == Role::Active {
+            if duty.role == TaskRole::Active {
                 totals.task_moves += u64::from(self.owners.insert(duty.task, number).is_some_and(|it| it != number));
             }
         }
@@ -244,7 +248,7 @@ impl Threads {
 
     /// Whether every thread is in the group, and every task has its owner and its standby.
     pub(super) fn have_all(&self, harness: &Harness) -> bool {
-        let duties: BTreeSet<&Duty> = self.threads.iter().flat_map(|thread| &thread.assigned).collect();
+        let duties: BTreeSet<&AssignedTask> = self.threads.iter().flat_map(|thread| &thread.assigned).collect();
         self.threads.iter().all(|thread| harness.now.wall_ms < thread.safe_until_ms) && duties.len() == DUTIES
     }
 }

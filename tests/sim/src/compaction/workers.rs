@@ -12,12 +12,13 @@ use oncelog_engine::group::share::SessionKey;
 use oncelog_config::Config;
 use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::batch::thin::each_record;
-use oncelog_engine::catalog::{Change, ChangeConfigs, ResourceKind};
+use oncelog_engine::catalog::{ChangeConfigs, ConfigChange, ResourceKind};
 use oncelog_engine::coordinator::share_fetches::SessionRequest;
-use oncelog_engine::coordinator::share_groups::Placement;
+use oncelog_engine::coordinator::share_groups::WindowPlacement;
 use oncelog_engine::group::share::letters::{COPY_CONFIG, TOPIC_CONFIG};
 use oncelog_engine::group::share::{
-    AckBatch, Acquired, Allowance, Offer, Position, SessionEpoch, SessionView, ShareHeartbeat, Ticket,
+    AckBatch, AcquireAllowance, AcquiredRange, SessionEpoch, SessionView, ShareFetchTicket, ShareHeartbeat, ShareOffer,
+    SharePosition,
 };
 use oncelog_engine::{Offset, PartitionId, ReplyTo};
 use oncelog_runtime::harness::Harness;
@@ -44,10 +45,10 @@ enum Phase {
     Open,
     /// It waits for a reply.
     Asking,
-    Read(Ticket, SessionView),
+    Read(ShareFetchTicket, SessionView),
     /// It has read these records, and others may acquire them first.
-    Offer(Ticket, Offer, BTreeSet<Offset>),
-    Parked(Ticket, Arc<SessionView>, ReplyTo),
+    Offer(ShareFetchTicket, ShareOffer, BTreeSet<Offset>),
+    Parked(ShareFetchTicket, Arc<SessionView>, ReplyTo),
     /// It holds these records, with their delivery counts.
     Process(Vec<(Offset, i16)>),
 }
@@ -56,7 +57,7 @@ enum Asked {
     Join,
     /// With the verdict on each record, and its delivery count.
     Begin(Vec<(Offset, u8, i16)>),
-    Look(Ticket),
+    Look(ShareFetchTicket),
     /// With the committed records in the offer, and the time.
     Acquire(BTreeSet<Offset>, i64),
 }
@@ -94,7 +95,7 @@ pub(super) fn configure(harness: &mut Harness, group: &str, configs: &[(&str, &s
 
 pub(super) fn configure_as(harness: &mut Harness, kind: i8, name: &str, configs: &[(&str, &str)]) {
     let configs = configs.iter().map(|(key, value)| ((*key).to_owned(), Some((*value).to_owned()))).collect();
-    let resources = vec![ChangeConfigs { kind, name: name.to_owned(), change: Change::All(configs) }];
+    let resources = vec![ChangeConfigs { kind, name: name.to_owned(), change: ConfigChange::All(configs) }];
     let to = harness.send(Command::ChangeConfigs { resources, validate_only: false });
     harness.run_until_idle();
     let reply = harness.take_reply(to);
@@ -156,7 +157,7 @@ impl Workers {
             },
             Phase::Offer(ticket, offer, records) => {
                 records.iter().for_each(|offset| self.fates.entry(*offset).or_default().attempts += 1);
-                let allowance = Allowance::of(dice.pick(&[1, 4, 50]), dice.once_in(2));
+                let allowance = AcquireAllowance::of(dice.pick(&[1, 4, 50]), dice.once_in(2));
                 let offers = vec![(self.part, offer)];
                 (ShareCommand::Acquire { ticket, offers, allowance }, Asked::Acquire(records, harness.now.wall_ms))
             }
@@ -212,20 +213,20 @@ impl Workers {
     fn read(
         &self,
         harness: &mut Harness,
-        ticket: Ticket,
+        ticket: ShareFetchTicket,
         view: SessionView,
         truth: &Records,
         dice: &mut Dice,
-    ) -> Result<Phase, (Ticket, Vec<Placement>)> {
+    ) -> Result<Phase, (ShareFetchTicket, Vec<WindowPlacement>)> {
         let (part, log) = (self.part, harness.published(self.part));
         let position = match view.position(part) {
             _ if log.availability != Availability::Open => return Ok(Phase::Read(ticket, view)),
-            Some(seen @ Position::Unstarted) => {
-                return Err((ticket, vec![Placement { part, seen, offset: log.log_start }]));
+            Some(seen @ SharePosition::Unstarted) => {
+                return Err((ticket, vec![WindowPlacement { part, seen, offset: log.log_start }]));
             }
-            Some(Position::At(position)) if position < log.last_stable => position,
-            Some(Position::Blocked) if self.start(harness).is_none() => return Ok(Phase::Process(Vec::new())),
-            Some(Position::At(_) | Position::Blocked) | None => {
+            Some(SharePosition::At(position)) if position < log.last_stable => position,
+            Some(SharePosition::Blocked) if self.start(harness).is_none() => return Ok(Phase::Process(Vec::new())),
+            Some(SharePosition::At(_) | SharePosition::Blocked) | None => {
                 let seen = Arc::new(view);
                 let to = send(harness, ShareCommand::Wait { ticket: ticket.clone(), seen: Arc::clone(&seen) });
                 return Ok(Phase::Parked(ticket, seen, to));
@@ -244,8 +245,8 @@ impl Workers {
         }
         let reader = harness.parts[&part].shared.reader().unwrap();
         let aborted = harness.without_faults(|| reader.aborted_entries(from, end, ReadMode::Block)).unwrap().unwrap();
-        let bytes = Offer::without_aborted(bytes.into(), &aborted, end);
-        Ok(Phase::Offer(ticket, Offer::of(position..end, from, &bytes).unwrap(), records))
+        let bytes = ShareOffer::without_aborted(bytes.into(), &aborted, end);
+        Ok(Phase::Offer(ticket, ShareOffer::of(position..end, from, &bytes).unwrap(), records))
     }
 
     /// Judges the replies that have arrived.
@@ -293,7 +294,7 @@ impl Workers {
     fn delivered(
         &mut self,
         mut offered: BTreeSet<Offset>,
-        acquired: &[Acquired],
+        acquired: &[AcquiredRange],
         holder: (usize, i64),
         now_ms: i64,
     ) -> Vec<(Offset, i16)> {

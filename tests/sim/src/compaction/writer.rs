@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use oncelog_engine::batch::Header;
-use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+use oncelog_engine::batch::BatchHeader;
+use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, ReplyTo};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::uncompared;
@@ -92,10 +92,10 @@ impl Writer {
             };
             // Some keys are rare, so that old records and tombstones stay for several passes.
             let keys = if dice.once_in(5) { 8 * KEYS } else { KEYS };
-            Entry { key: Some(dice.roll(keys).to_string().into_bytes()), value, ..Entry::default() }
+            SampleRecord { key: Some(dice.roll(keys).to_string().into_bytes()), value, ..SampleRecord::default() }
         };
-        let entries: Vec<Entry> = (0..RECORDS).map(entry).collect();
-        let front = self.producer.map_or(header(RECORDS), |producer| Header {
+        let entries: Vec<SampleRecord> = (0..RECORDS).map(entry).collect();
+        let front = self.producer.map_or(header(RECORDS), |producer| BatchHeader {
             attributes: 0x10,
             producer_id: producer.id,
             producer_epoch: producer.epoch,

@@ -9,7 +9,7 @@ use oncelog_runtime::harness::invariants::SeenByReaders;
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_runtime::messages::Reply;
 use oncelog_runtime::owners::coordinator::Coordinator;
-use oncelog_store::faults::{Change, DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskCall, DiskFault, DiskFaultRule, Operation};
 use oncelog_store::mem_disk::MemDisk;
 
 use super::script::Attempt;
@@ -66,7 +66,7 @@ pub(super) struct Play {
     /// The known limitations that this history hit.
     pub(super) known: Vec<&'static str>,
     /// The disk changes of the first restart.
-    pub(super) recovery: Vec<Change>,
+    pub(super) recovery: Vec<DiskCall>,
     cluster: Option<Shared>,
 }
 
@@ -224,7 +224,7 @@ impl Play {
                 self.strike = Some(second);
             } else if self.full && self.restarts <= STARTS_BEFORE_SPACE {
                 for kind in [Operation::Write, Operation::Create] {
-                    disk.faults().add(Rule::always(kind, "", DiskFault::NoSpace));
+                    disk.faults().add(DiskFaultRule::always(kind, "", DiskFault::NoSpace));
                 }
             }
             disk.faults().start_recording();

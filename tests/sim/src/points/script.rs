@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::samples::header;
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::coordinator::describe::KafkaTxnState as State;
@@ -321,7 +321,7 @@ impl Play {
 }
 
 fn append(harness: &mut Harness, producer: Producer, part: PartitionId, sequence: i32, bytes: usize) -> ReplyTo {
-    let header = Header {
+    let header = BatchHeader {
         attributes: 0x10,
         producer_id: producer.id,
         producer_epoch: producer.epoch,

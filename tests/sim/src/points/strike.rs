@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use oncelog_store::faults::{Change, DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskCall, DiskFault, DiskFaultRule, Operation};
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 
 /// The kind of crash.
@@ -27,9 +27,9 @@ pub(super) enum FaultKind {
 pub(super) struct Strike {
     /// Which change, counted from one.
     at: usize,
-    change: Change,
+    change: DiskCall,
     pub(super) what: FaultKind,
-    rules: Vec<Rule>,
+    rules: Vec<DiskFaultRule>,
 }
 
 /// The kinds of power cut that are tried.
@@ -38,7 +38,7 @@ const CUTS: [PowerCut; 5] =
 
 impl Strike {
     /// Lists every possible fault at change `at` of `noted`, counted from one.
-    pub(super) fn all_at(at: usize, noted: &[Change]) -> Vec<Self> {
+    pub(super) fn all_at(at: usize, noted: &[DiskCall]) -> Vec<Self> {
         let Some(change) = noted.get(at - 1) else { return Vec::new() };
         let faults: &[FaultKind] = match change.0 {
             Operation::Write => &[
@@ -59,12 +59,12 @@ impl Strike {
         all.map(|what| Self::new(at, what, noted)).collect()
     }
 
-    pub(super) fn new(at: usize, what: FaultKind, noted: &[Change]) -> Self {
+    pub(super) fn new(at: usize, what: FaultKind, noted: &[DiskCall]) -> Self {
         let before = &noted[..at - 1];
         let change = noted[at - 1].clone();
         let rule = |operation: Operation, times: Option<u32>, fault: DiskFault| {
             let after = before.iter().filter(|(before, _)| *before == operation).count();
-            Rule { after: u32::try_from(after).unwrap(), times, ..Rule::always(operation, "", fault) }
+            DiskFaultRule { after: u32::try_from(after).unwrap(), times, ..DiskFaultRule::always(operation, "", fault) }
         };
         let rules = match what {
             FaultKind::Once(fault) => vec![rule(change.0, Some(1), fault)],

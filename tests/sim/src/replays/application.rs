@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use oncelog_engine::batch::Header;
-use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+use oncelog_engine::batch::BatchHeader;
+use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
 use oncelog_engine::{MemberClaim, Outcome, PartitionId, Producer, Refusal, ReplyTo};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::messages::{Command, Reply};
@@ -176,7 +176,7 @@ impl Application {
     }
 
     fn produce(&self, harness: &mut Harness, part: PartitionId, index: usize) -> ReplyTo {
-        let front = Header {
+        let front = BatchHeader {
             attributes: 0x10,
             producer_id: self.producer.id,
             producer_epoch: self.producer.epoch,
@@ -184,7 +184,7 @@ impl Application {
             ..header(1)
         };
         let key = Some(Record { serial: self.serial as u64, index }.key());
-        let entry = Entry { key, value: Some(b"value".to_vec()), ..Entry::default() };
+        let entry = SampleRecord { key, value: Some(b"value".to_vec()), ..SampleRecord::default() };
         harness.send_batch(Bytes::from(assemble(&front, &encode(&[entry]))), Some(self.name), part)
     }
 }

@@ -4,14 +4,14 @@ use std::ops::Range;
 use std::pin::Pin;
 use std::task::Poll;
 
-use oncelog_engine::coordinator::unfinished::Numbered;
+use oncelog_engine::coordinator::unfinished::NumberedTxn;
 use oncelog_engine::{Offset, PartitionId, Producer, Refusal, ReplyTo};
-use oncelog_runtime::broker::Batch;
+use oncelog_runtime::broker::ValidatedBatch;
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::messages::{Command, Reply};
 use oncelog_runtime::owners::partition::published::Availability;
-use oncelog_runtime::reading::log_reads::Batches;
-use oncelog_runtime::replay::{Replay, ReplayCalls, ReplayError};
+use oncelog_runtime::reading::log_reads::ReadBatches;
+use oncelog_runtime::replay::{CommitReplay, ReplayCalls, ReplayError};
 use oncelog_store::log::{LogRead, ReadMode, ReadOutcome};
 
 use crate::counter::{Counter, resume};
@@ -19,13 +19,13 @@ use crate::counter::{Counter, resume};
 enum Request {
     Command(Command),
     Read(PartitionId, Range<Offset>),
-    Append(PartitionId, Vec<Batch>),
+    Append(PartitionId, Vec<ValidatedBatch>),
     Pause,
 }
 
 enum Answer {
     Replies(Vec<Reply>),
-    Batches(Result<Batches, Refusal>),
+    Batches(Result<ReadBatches, Refusal>),
 }
 
 impl Counter<Request, Answer> {
@@ -44,12 +44,12 @@ impl ReplayCalls for Counter<Request, Answer> {
         self.replies(Request::Command(command)).await.pop().expect("one reply")
     }
 
-    async fn read(&self, part: PartitionId, offsets: Range<Offset>) -> Result<Batches, Refusal> {
+    async fn read(&self, part: PartitionId, offsets: Range<Offset>) -> Result<ReadBatches, Refusal> {
         let Answer::Batches(batches) = self.ask(Request::Read(part, offsets)).await else { panic!("no batches") };
         batches
     }
 
-    async fn append(&self, part: PartitionId, batches: Vec<Batch>) -> Result<(), Refusal> {
+    async fn append(&self, part: PartitionId, batches: Vec<ValidatedBatch>) -> Result<(), Refusal> {
         // The broker would ask the coordinator about a batch without a grant, and be refused.
         let is_stored = |reply| {
             matches!(reply, Reply::Produced(_) | Reply::Duplicate(_)).then_some(()).ok_or(Refusal::InvalidTxnState)
@@ -71,11 +71,11 @@ pub(super) struct Operator {
 }
 
 impl Operator {
-    pub(super) fn replaying(lost: Numbered) -> Self {
+    pub(super) fn replaying(lost: NumberedTxn) -> Self {
         let counter = Counter::new();
         let calls = counter.clone();
         let producer = lost.txn.producer;
-        let replay = Box::pin(async move { Replay::new(&calls, &lost).run(false).await.map(drop) });
+        let replay = Box::pin(async move { CommitReplay::new(&calls, &lost).run(false).await.map(drop) });
         Self { producer, counter, replay, asked: None }
     }
 
@@ -91,8 +91,9 @@ impl Operator {
             Request::Command(command) => self.asked = Some(vec![harness.send(command)]),
             Request::Read(part, offsets) => self.counter.answer(Answer::Batches(read(harness, part, offsets))),
             Request::Append(part, batches) => {
-                let send =
-                    |batch: Batch| harness.send_batch(batch.bytes, batch.id.as_ref().map(|id| id.as_str()), part);
+                let send = |batch: ValidatedBatch| {
+                    harness.send_batch(batch.bytes, batch.id.as_ref().map(|id| id.as_str()), part)
+                };
                 self.asked = Some(batches.into_iter().map(send).collect());
             }
             Request::Pause => self.asked = Some(Vec::new()),
@@ -102,7 +103,7 @@ impl Operator {
 }
 
 /// Reads two batches at most, so that the log can change between the reads of one replay.
-fn read(harness: &Harness, part: PartitionId, offsets: Range<Offset>) -> Result<Batches, Refusal> {
+fn read(harness: &Harness, part: PartitionId, offsets: Range<Offset>) -> Result<ReadBatches, Refusal> {
     let view = harness.published(part);
     let reader = harness.parts[&part].shared.reader().filter(|_| view.availability == Availability::Open);
     let request = LogRead {
@@ -115,7 +116,7 @@ fn read(harness: &Harness, part: PartitionId, offsets: Range<Offset>) -> Result<
     };
     match reader.ok_or(Refusal::KafkaStorageError)?.read(&request) {
         _ if offsets.start < view.log_start => Err(Refusal::OffsetOutOfRange),
-        Ok(ReadOutcome::Bytes { bytes, next_offset }) => Ok(Batches { bytes, next_offset }),
+        Ok(ReadOutcome::Bytes { bytes, next_offset }) => Ok(ReadBatches { bytes, next_offset }),
         Ok(_) => Err(Refusal::OffsetOutOfRange),
         Err(_) => Err(Refusal::KafkaStorageError),
     }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use oncelog_cluster::FORMAT;
-use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::history::{self, WaitingRow};
 use oncelog_engine::{PartitionId, Refusal, ReplyTo, TopicId};
@@ -135,7 +135,7 @@ fn last_key(harness: &mut Harness, part: PartitionId) -> Answer {
     }
     let last = harness.read(part, false).into_iter().rfind(|batch| batch.header.count > 0 && batch.marker.is_none());
     let Some(bytes) = last.map(|batch| assemble(&batch.header, &batch.payload)) else { return Answer::Key(None) };
-    let contents = Contents::of(&bytes, usize::MAX).unwrap();
+    let contents = BatchContents::of(&bytes, usize::MAX).unwrap();
     let record = contents.records().last().unwrap().unwrap();
     Answer::Key(record.key.map(|key| (key.to_vec(), record.timestamp)))
 }

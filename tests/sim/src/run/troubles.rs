@@ -4,7 +4,7 @@ use oncelog_engine::PartitionId;
 use oncelog_runtime::harness::flushes::is_journal_full;
 use oncelog_runtime::harness::invariants;
 use oncelog_runtime::messages::{Outgoing, PartitionMessage};
-use oncelog_store::faults::{DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 
 use super::Run;
@@ -22,13 +22,13 @@ impl Run {
             let fault = self.dice.pick(&[DiskFault::NoSpace, DiskFault::NoSpace, DiskFault::Short(30)]);
             let operation = self.dice.pick(&[Operation::Write, Operation::Write, Operation::Create]);
             let times = Some(1 + u32::try_from(self.dice.roll(4)).unwrap());
-            self.arm(Rule { times, ..Rule::once(operation, "", fault) });
+            self.arm(DiskFaultRule { times, ..DiskFaultRule::once(operation, "", fault) });
         }
         if self.dice.once_in(swarm.write_error) {
-            self.arm(Rule::once(Operation::Write, "", DiskFault::Io));
+            self.arm(DiskFaultRule::once(Operation::Write, "", DiskFault::Io));
         }
         if self.dice.once_in(swarm.sync_error) {
-            self.arm(Rule::once(Operation::Sync, "", DiskFault::Io));
+            self.arm(DiskFaultRule::once(Operation::Sync, "", DiskFault::Io));
         }
         if self.dice.once_in(swarm.failed_calls) {
             let rule = self.failing_calls();
@@ -50,13 +50,13 @@ impl Run {
     }
 
     /// Draws a kind of call, an error, and how many calls get it.
-    fn failing_calls(&mut self) -> Rule {
+    fn failing_calls(&mut self) -> DiskFaultRule {
         use Operation::{Create, Evict, List, Open, Read, Remove, Rename, Stat, Sync, Truncate, Write};
         let operation = self
             .dice
             .pick(&[Open, Open, Read, Read, List, List, Stat, Evict, Write, Sync, Create, Rename, Remove, Truncate]);
         let fault = self.dice.pick(&[DiskFault::TooManyFiles, DiskFault::Io, DiskFault::NoMemory]);
-        Rule { times: Some(self.dice.pick(&[1, 1, 3, 12])), ..Rule::once(operation, "", fault) }
+        DiskFaultRule { times: Some(self.dice.pick(&[1, 1, 3, 12])), ..DiskFaultRule::once(operation, "", fault) }
     }
 
     /// Whether a call has failed in this process, for another reason than a full disk.
@@ -65,14 +65,14 @@ impl Run {
     }
 
     /// A fault that strikes anything, or only one kind of file.
-    fn arm(&mut self, rule: Rule) {
+    fn arm(&mut self, rule: DiskFaultRule) {
         let path = match self.cluster {
             None => self.dice.pick(&["", "meta.db", "out-", "out-0/", ".log", "index", "snapshot", "journal-"]),
             Some(_) => self.dice.pick(&["", "meta.db", "chunks", "bucket", "bucket"]),
         };
-        let rule = if path == "bucket" { Rule { operation: Operation::Read, ..rule } } else { rule };
+        let rule = if path == "bucket" { DiskFaultRule { operation: Operation::Read, ..rule } } else { rule };
         let after = u32::try_from(self.dice.roll(6)).unwrap();
-        self.harness.disk.faults().add(Rule { path: path.to_owned(), after, ..rule });
+        self.harness.disk.faults().add(DiskFaultRule { path: path.to_owned(), after, ..rule });
     }
 
     /// If the broker has failed, checks that an injected fault explains it and restarts the broker.
@@ -160,7 +160,7 @@ impl Run {
         }
         if self.swarm.failed_calls > 0 && self.dice.once_in(2) {
             let (path, after) = (self.dice.pick(&["", "out-", "out-", "out-0"]), self.dice.pick(&[0, 0, 1, 3, 8, 20]));
-            disk.faults().add(Rule { path: path.to_owned(), after, ..self.failing_calls() });
+            disk.faults().add(DiskFaultRule { path: path.to_owned(), after, ..self.failing_calls() });
         }
         let damaged = self.harness.parts.iter().filter(|(_, entry)| entry.lifecycle.damage().is_some());
         self.excuses.late.extend(damaged.map(|(part, _)| *part));

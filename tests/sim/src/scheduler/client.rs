@@ -8,14 +8,14 @@ use std::task::Poll;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::txn::Addition;
+use oncelog_engine::txn::TxnAddition;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, SortedMap, TransactionalId};
-use oncelog_runtime::broker::{Batch, Broker};
-use oncelog_runtime::scheduler::rounds::Placement;
+use oncelog_runtime::broker::{Broker, ValidatedBatch};
+use oncelog_runtime::scheduler::rounds::ConnectionPlacement;
 
 use crate::dice::Dice;
 
@@ -43,7 +43,7 @@ pub(super) struct Client {
     id: TransactionalId,
     dice: Dice,
     broker: Arc<Broker>,
-    placement: Arc<Placement>,
+    placement: Arc<ConnectionPlacement>,
     acknowledged: Acknowledged,
     sequences: SortedMap<PartitionId, i32>,
 }
@@ -53,7 +53,7 @@ impl Client {
         number: u64,
         seed: u64,
         broker: Arc<Broker>,
-        placement: Arc<Placement>,
+        placement: Arc<ConnectionPlacement>,
         acknowledged: Acknowledged,
     ) -> Self {
         let id = format!("client-{number}").as_str().into();
@@ -86,7 +86,10 @@ impl Client {
 
     async fn transact(&mut self, producer: Producer, targets: &[PartitionId]) {
         let broker = Arc::clone(&self.broker);
-        broker.add_to_txn(self.id.clone(), producer, Addition::of_parts(targets.iter().copied()), None).await.unwrap();
+        broker
+            .add_to_txn(self.id.clone(), producer, TxnAddition::of_parts(targets.iter().copied()), None)
+            .await
+            .unwrap();
         let appends: Vec<_> =
             targets.iter().map(|part| broker.produce(*part, self.batch(producer, *part), None)).collect();
         let mut ends = SortedMap::new();
@@ -110,9 +113,9 @@ impl Client {
         self.acknowledged.raise(part, end);
     }
 
-    fn batch(&mut self, producer: Producer, part: PartitionId) -> Batch {
+    fn batch(&mut self, producer: Producer, part: PartitionId) -> ValidatedBatch {
         let sequence = self.sequences.entry(part).or_default();
-        let front = Header {
+        let front = BatchHeader {
             attributes: 0x10,
             producer_id: producer.id,
             producer_epoch: producer.epoch,
@@ -121,10 +124,10 @@ impl Client {
         };
         *sequence += 1;
         let value_bytes = if self.dice.once_in(20) { LARGE_BYTES } else { self.dice.pick(&[1, 1, 1, 1, 1_000]) };
-        let record = Entry { value: Some(vec![b'x'; value_bytes]), ..Entry::default() };
+        let record = SampleRecord { value: Some(vec![b'x'; value_bytes]), ..SampleRecord::default() };
         let bytes = Bytes::from(assemble(&front, &encode(&[record])));
-        Batch {
-            header: Header::read(&bytes).expect("a batch"),
+        ValidatedBatch {
+            header: BatchHeader::read(&bytes).expect("a batch"),
             bytes,
             id: Some(self.id.clone()),
             durable: true,

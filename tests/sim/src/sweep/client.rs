@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use oncelog_engine::batch::Header;
-use oncelog_engine::batch::contents::Contents;
-use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+use oncelog_engine::batch::BatchHeader;
+use oncelog_engine::batch::contents::BatchContents;
+use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId};
@@ -123,8 +123,8 @@ impl Client {
         let sequence = *self.sequences.entry(part).or_default();
         let (key, value) = (vec![u8::try_from(sequence as usize % KEYS).unwrap()], vec![serial; bytes]);
         let (producer_id, producer_epoch) = (producer.id, producer.epoch);
-        let front = Header { attributes: 0x10, producer_id, producer_epoch, base_sequence: sequence, ..header(1) };
-        let entry = Entry { key: Some(key.clone()), value: Some(value.clone()), ..Entry::default() };
+        let front = BatchHeader { attributes: 0x10, producer_id, producer_epoch, base_sequence: sequence, ..header(1) };
+        let entry = SampleRecord { key: Some(key.clone()), value: Some(value.clone()), ..SampleRecord::default() };
         let batch = Bytes::from(assemble(&front, &encode(&[entry])));
         for _ in 0..PAUSES_MAX {
             match uncompared(self.broker.ask(|harness| harness.send_batch(batch.clone(), Some(ID), part))?) {
@@ -201,7 +201,7 @@ impl Client {
             split(&bytes, &mut batches);
             for batch in committed_of(batches, aborted.expect("the read blocks")) {
                 let bytes = assemble(&batch.header, &batch.payload);
-                let contents = Contents::of(&bytes, usize::MAX).unwrap();
+                let contents = BatchContents::of(&bytes, usize::MAX).unwrap();
                 let records = contents.records().map(Result::unwrap).filter(|record| record.offset >= from);
                 found.extend(records.map(|at| (at.offset, (at.key.unwrap().to_vec(), at.value.unwrap().to_vec()))));
             }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use oncelog_store::faults::{Change, DiskFault, Operation, Rule};
+use oncelog_store::faults::{DiskCall, DiskFault, DiskFaultRule, Operation};
 
 /// The calls that need a new file descriptor. When there is none, they all fail.
 const OPENING: [Operation; 3] = [Operation::Open, Operation::Create, Operation::List];
@@ -18,15 +18,15 @@ enum Span {
 pub(super) struct Fault {
     /// The number of the first call that fails.
     at: usize,
-    call: Change,
+    call: DiskCall,
     error: DiskFault,
     span: Span,
-    pub(super) rules: Vec<Rule>,
+    pub(super) rules: Vec<DiskFaultRule>,
 }
 
 impl Fault {
     /// Lists every fault at each of these calls. A segment can also be missing when it is opened.
-    pub(super) fn all(calls: &[Change]) -> Vec<Self> {
+    pub(super) fn all(calls: &[DiskCall]) -> Vec<Self> {
         let mut faults = Vec::new();
         for (at, (operation, path)) in calls.iter().enumerate() {
             for error in [DiskFault::TooManyFiles, DiskFault::Io, DiskFault::NoMemory] {
@@ -37,7 +37,7 @@ impl Fault {
                 let name = path.display().to_string();
                 let after = calls[..at].iter().filter(|call| **call == calls[at]).count().try_into().unwrap();
                 faults.push(Self {
-                    rules: vec![Rule { after, ..Rule::always(*operation, &name, missing.error) }],
+                    rules: vec![DiskFaultRule { after, ..DiskFaultRule::always(*operation, &name, missing.error) }],
                     ..missing
                 });
             }
@@ -45,14 +45,14 @@ impl Fault {
         faults
     }
 
-    fn new(calls: &[Change], at: usize, error: DiskFault, span: Span) -> Self {
+    fn new(calls: &[DiskCall], at: usize, error: DiskFault, span: Span) -> Self {
         let mut fault = Self { at, call: calls[at].clone(), error, span, rules: Vec::new() };
         let own = [fault.call.0];
         let kinds = if span == Span::AWhile && fault.lacks_descriptors() { &OPENING[..] } else { &own };
         for kind in kinds {
             let after = calls[..at].iter().filter(|(earlier, _)| earlier == kind).count().try_into().unwrap();
             let times = (span == Span::Once).then_some(1);
-            fault.rules.push(Rule { after, times, ..Rule::always(*kind, "", error) });
+            fault.rules.push(DiskFaultRule { after, times, ..DiskFaultRule::always(*kind, "", error) });
         }
         fault
     }

@@ -4,10 +4,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use oncelog_engine::Outcome::{Abort, Commit};
-use oncelog_engine::compaction::Compaction;
-use oncelog_engine::log::Retention;
+use oncelog_engine::compaction::CompactionConfig;
+use oncelog_engine::log::RetentionLimits;
 use oncelog_engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
-use oncelog_runtime::background::compaction::{Job, JobStep};
+use oncelog_runtime::background::compaction::{CompactionJob, JobStep};
 use oncelog_runtime::harness::invariants::{all_idle, nothing_hangs};
 use oncelog_runtime::messages::{Outgoing, PartitionMessage, Reply};
 use oncelog_runtime::owners::backup::BackupFiles;
@@ -145,7 +145,7 @@ fn retention(client: &mut Client) {
     client.consume(0);
     for pauses in 0.. {
         assert!(pauses < PAUSES_MAX, "P6: retention is stuck");
-        client.broker.harness.retain(part, Retention { bytes: Some(1_500), age_ms: None });
+        client.broker.harness.retain(part, RetentionLimits { bytes: Some(1_500), age_ms: None });
         client.broker.wait(PAUSE_MS);
         if client.broker.harness.published(part).log_start > 0 {
             break;
@@ -177,7 +177,7 @@ fn compaction(client: &mut Client) {
 
 /// Runs one job of the cleaner, and returns whether it ended without an error.
 fn clean(client: &mut Client) -> bool {
-    let settings = Compaction {
+    let settings = CompactionConfig {
         min_dirty_ratio: 0.0,
         min_lag_ms: 0,
         max_lag_ms: None,
@@ -188,7 +188,7 @@ fn clean(client: &mut Client) -> bool {
         merge_span_ms: None,
     };
     let limits = PassLimits { map_bytes: 4_096, seed: 0, step_bytes: u64::MAX, low_free_bytes: 0 };
-    let (mut job, restarts) = (Job::new(settings, limits, true), client.broker.restarts);
+    let (mut job, restarts) = (CompactionJob::new(settings, limits, true), client.broker.restarts);
     while client.broker.restarts == restarts {
         match job.step(client.broker.harness.now, Duration::ZERO) {
             Ok(JobStep::Send(message)) => client.broker.harness.deliver(Outgoing::Partition(client.parts[0], message)),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use oncelog_engine::history::Gap;
+use oncelog_engine::history::GapReason;
 use oncelog_sim::bugs::OF_HISTORY;
 use oncelog_sim::run::{Mode, Run};
 use oncelog_sim::seeds::run_in;
@@ -12,7 +12,7 @@ use super::{SEEN_WITHIN, say};
 #[test]
 fn histories_have_entries_and_each_kind_of_gap() {
     for mode in [Mode::Node, Mode::Cluster] {
-        let mut unseen = BTreeSet::from([Gap::NotRecorded, Gap::NoSpace, Gap::Restore]);
+        let mut unseen = BTreeSet::from([GapReason::NotRecorded, GapReason::NoSpace, GapReason::Restore]);
         let mut has_whole = false;
         let sees_all = (1..200).step_by(2).any(|seed| {
             let mut run = Run::new(seed, mode, false);

@@ -10,15 +10,15 @@ use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::journal;
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
-use oncelog_store::meta::Meta;
-use oncelog_store::space::{Space, SpaceLimits};
+use oncelog_store::meta::MetaDb;
+use oncelog_store::space::{DiskSpace, SpaceLimits};
 
 /// Returns the cluster id that the directory has afterwards.
 fn start(disk: &MemDisk, cluster_id: &str, journal_id: u64) -> Result<String, StoreError> {
     vfs::mount("first-start", disk);
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
-    let (mut meta, boot, _) = Meta::open(&disk, Path::new("/first-start"), cluster_id, 0)?;
-    journal::start(&disk, &Space::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, journal_id, 1 << 20)?;
+    let (mut meta, boot, _) = MetaDb::open(&disk, Path::new("/first-start"), cluster_id, 0)?;
+    journal::start(&disk, &DiskSpace::new(Arc::clone(&disk), SpaceLimits::OFF), &mut meta, journal_id, 1 << 20)?;
     Ok(boot.cluster_id)
 }
 

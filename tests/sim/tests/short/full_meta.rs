@@ -5,20 +5,20 @@ use std::sync::Arc;
 
 use oncelog_engine::PartitionId;
 use oncelog_engine::coordinator::offsets::StoredOffset;
-use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::rows::{ChangedRows, RowKey, RowValue};
 use oncelog_engine::txn::ConsumerOffset;
 use oncelog_sim::sizes::small_disk;
 use oncelog_sim::vfs;
 use oncelog_store::disk::Disk;
 use oncelog_store::journal;
 use oncelog_store::mem_disk::MemDisk;
-use oncelog_store::meta::{CoordinatorStore, Meta, StoreWithReserve};
-use oncelog_store::space::{Space, SpaceLimits};
+use oncelog_store::meta::{CoordinatorStore, MetaDb, StoreWithReserve};
+use oncelog_store::space::{DiskSpace, SpaceLimits};
 
 const PARTS: i64 = 3_000;
 
-fn offsets(parts: impl Iterator<Item = i64>, offset: i64) -> Rows {
-    let mut rows = Rows::default();
+fn offsets(parts: impl Iterator<Item = i64>, offset: i64) -> ChangedRows {
+    let mut rows = ChangedRows::default();
     for part in parts {
         let position = ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() };
         let stored =
@@ -34,8 +34,8 @@ fn start(disk: &MemDisk, journal_id: u64) -> (Box<StoreWithReserve>, i64) {
     let mount = std::thread::current().name().unwrap().replace("::", "-");
     vfs::mount(&mount, disk);
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
-    let (mut meta, ..) = Meta::open(&disk, &Path::new("/").join(mount), "cluster", 0).unwrap();
-    let space = Arc::new(Space::new(Arc::clone(&disk), SpaceLimits::OFF));
+    let (mut meta, ..) = MetaDb::open(&disk, &Path::new("/").join(mount), "cluster", 0).unwrap();
+    let space = Arc::new(DiskSpace::new(Arc::clone(&disk), SpaceLimits::OFF));
     let rows = journal::start(&disk, &space, &mut meta, journal_id, 1 << 20).unwrap().rows;
     let sum = rows.offsets.iter().map(|(_, stored)| stored.position.offset).sum();
     (Box::new(StoreWithReserve::new(Box::new(meta), space, Box::new(|| false))), sum)

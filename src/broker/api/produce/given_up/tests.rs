@@ -13,27 +13,27 @@ use kafka_protocol::protocol::StrBytes;
 use parking_lot::Mutex;
 
 use oncelog_engine::Producer;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_runtime::broker::Batch;
+use oncelog_runtime::broker::ValidatedBatch;
 use oncelog_runtime::messages::CoordinatorMessage;
 use oncelog_wire::Api;
 
 use crate::api::Ctx;
 use crate::api::data_tests::Bench;
-use crate::api::presence::Hangup;
+use crate::api::presence::HangupCheck;
 use crate::api::produce::handle;
-use crate::api::service::Handled;
+use crate::api::service::HandledRequest;
 
 struct Socket {
     is_closed: bool,
     looks: AtomicUsize,
 }
 
-impl Hangup for Socket {
+impl HangupCheck for Socket {
     fn set_reset(&self, _: bool) {}
 
     fn has_hung_up(&self) -> bool {
@@ -55,8 +55,8 @@ async fn start<F: Future + ?Sized>(mut future: Pin<&mut F>) -> Option<F::Output>
     if let Poll::Ready(done) = polled { Some(done) } else { None }
 }
 
-fn request(topic: &'static str, acks: i16, header: &Header) -> ProduceRequest {
-    let batch = Bytes::from(assemble(header, &encode(&[Entry::default()])));
+fn request(topic: &'static str, acks: i16, header: &BatchHeader) -> ProduceRequest {
+    let batch = Bytes::from(assemble(header, &encode(&[SampleRecord::default()])));
     let data = TopicProduceData::default()
         .with_name(TopicName(StrBytes::from_static_str(topic)))
         .with_partition_data(vec![PartitionProduceData::default().with_records(Some(batch))]);
@@ -65,9 +65,10 @@ fn request(topic: &'static str, acks: i16, header: &Header) -> ProduceRequest {
 }
 
 async fn next_offset(ctx: &Ctx, topic: &str) -> i64 {
-    let bytes = Bytes::from(assemble(&header(1), &encode(&[Entry::default()])));
-    let (header, timestamp_type) = (Header::read(&bytes).unwrap(), TimestampType::CreateTime);
-    let batch = Batch { header, bytes, id: None, durable: false, timestamp_type, protocol: TxnProtocol::Classic };
+    let bytes = Bytes::from(assemble(&header(1), &encode(&[SampleRecord::default()])));
+    let (header, timestamp_type) = (BatchHeader::read(&bytes).unwrap(), TimestampType::CreateTime);
+    let batch =
+        ValidatedBatch { header, bytes, id: None, durable: false, timestamp_type, protocol: TxnProtocol::Classic };
     let part = ctx.broker.catalog().part_id(topic, 0).unwrap();
     ctx.broker.produce(part, batch, None).await.unwrap().base_offset
 }
@@ -80,7 +81,7 @@ async fn produce(wait: Wait, acks: i16, is_closed: bool) -> (bool, bool) {
     ctx.broker.create_topics(None, vec![CreateTopic { configs, ..CreateTopic::by_defaults("gzip") }]).await.unwrap();
     let Producer { id, epoch } = ctx.broker.init_producer(Some("id".into()), 60_000, None, None).await.unwrap();
     let transactional =
-        Header { attributes: 1 << 4, producer_id: id, producer_epoch: epoch, base_sequence: 0, ..header(1) };
+        BatchHeader { attributes: 1 << 4, producer_id: id, producer_epoch: epoch, base_sequence: 0, ..header(1) };
     let sent = if wait == Wait::ImplicitAdd { transactional } else { header(1) };
     let call = bench.encoded(Api::Produce, 12, &request(topic, acks, &sent));
     let socket = Arc::new(Socket { is_closed, looks: AtomicUsize::new(0) });
@@ -109,7 +110,7 @@ async fn produce(wait: Wait, acks: i16, is_closed: bool) -> (bool, bool) {
         Some(reply) => reply,
         None => handled.await,
     };
-    assert!(matches!(reply, Ok(Handled::Short(_) | Handled::Nothing)), "{reply:?}");
+    assert!(matches!(reply, Ok(HandledRequest::Short(_) | HandledRequest::Nothing)), "{reply:?}");
     let is_stored = next_offset(&ctx, topic).await == 1;
     bench.running.stop().await.unwrap();
     (is_stored, socket.looks.load(Ordering::Relaxed) > 0)

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::samples::{assemble, header};
 use oncelog_wire::error_codes::{
     INVALID_RECORD, INVALID_TIMESTAMP, KAFKA_STORAGE_ERROR, MESSAGE_TOO_LARGE, NOT_ENOUGH_REPLICAS,
@@ -10,7 +10,7 @@ use oncelog_wire::error_codes::{
 use super::retried_header;
 
 fn batch(count: i32) -> Vec<u8> {
-    assemble(&Header { producer_id: 7, producer_epoch: 0, base_sequence: 3, ..header(count) }, b"records")
+    assemble(&BatchHeader { producer_id: 7, producer_epoch: 0, base_sequence: 3, ..header(count) }, b"records")
 }
 
 fn damaged(at: usize) -> Vec<u8> {

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::super::Assignor;
-use super::super::member::{ConsumerMember, Subscribed, Subscriber};
+use super::super::ConsumerAssignor;
+use super::super::member::{ConsumerMember, Subscribed, TopicSubscriber};
 use super::*;
 use crate::dice::{Dice, seeds};
 
@@ -16,12 +16,12 @@ fn members(subscriptions: &[&str]) -> Vec<ConsumerMember> {
     };
     let each =
         subscriptions.iter().map(|names| Arc::clone(shared.entry(names).or_insert_with(|| Arc::new(member(names)))));
-    let own = each.map(|subscribed| Subscriber { subscribed, ..Subscriber::default() });
+    let own = each.map(|subscribed| TopicSubscriber { subscribed, ..TopicSubscriber::default() });
     own.map(|own| ConsumerMember { own, ..ConsumerMember::new("m".into()) }).collect()
 }
 
 /// Sets the targets, and returns how many partitions their previous members lost.
-fn assign(assignor: Assignor, members: &mut [ConsumerMember], bench: &Bench) -> usize {
+fn assign(assignor: ConsumerAssignor, members: &mut [ConsumerMember], bench: &Bench) -> usize {
     let targets = assignor.assign(&members.iter().collect::<Vec<_>>(), bench.state.catalog());
     let replace = |(member, target): (&mut ConsumerMember, _)| {
         std::mem::replace(&mut member.target, target).difference(&member.target).count()
@@ -34,13 +34,13 @@ fn partitions_are_shared_out() {
     let mut bench = Bench::new(3);
     bench.create("u", 3);
     for (assignor, subscriptions, expected, rule) in [
-        (Assignor::Range, vec!["t u", "t u"], "t0 t1 u0 u1|t2 u2", "G-551"),
-        (Assignor::Range, vec!["t", "u", "t u", "t", "t"], "t0|u0 u1|t1 u2|t2|", "G-551"),
-        (Assignor::Range, vec!["", "none"], "|", "G-541"),
-        (Assignor::Uniform, vec!["t u", "t u"], "t0 t2 u1|t1 u0 u2", "G-552"),
-        (Assignor::Uniform, vec!["t u", "t"], "u0 u1 u2|t0 t1 t2", "G-552"),
-        (Assignor::Uniform, vec!["", "none", "u"], "||u0 u1 u2", "G-541"),
-        (Assignor::Uniform, vec![], "", "G-536"),
+        (ConsumerAssignor::Range, vec!["t u", "t u"], "t0 t1 u0 u1|t2 u2", "G-551"),
+        (ConsumerAssignor::Range, vec!["t", "u", "t u", "t", "t"], "t0|u0 u1|t1 u2|t2|", "G-551"),
+        (ConsumerAssignor::Range, vec!["", "none"], "|", "G-541"),
+        (ConsumerAssignor::Uniform, vec!["t u", "t u"], "t0 t2 u1|t1 u0 u2", "G-552"),
+        (ConsumerAssignor::Uniform, vec!["t u", "t"], "u0 u1 u2|t0 t1 t2", "G-552"),
+        (ConsumerAssignor::Uniform, vec!["", "none", "u"], "||u0 u1 u2", "G-541"),
+        (ConsumerAssignor::Uniform, vec![], "", "G-536"),
     ] {
         let mut members = members(&subscriptions);
         assign(assignor, &mut members, &bench);
@@ -55,11 +55,11 @@ fn uniform_moves_no_more_than_a_join_or_leave_needs() {
     bench.create("u", 30);
     let mut members = members(&["t u"; 40]);
     for size in 1..=40 {
-        let moved = assign(Assignor::Uniform, &mut members[..size], &bench);
+        let moved = assign(ConsumerAssignor::Uniform, &mut members[..size], &bench);
         assert_eq!(moved, if size == 1 { 0 } else { 127 / size }, "G-553, {size} members");
     }
     for size in (1..40).rev() {
-        assert_eq!(assign(Assignor::Uniform, &mut members[..size], &bench), 0, "G-553, {size} members");
+        assert_eq!(assign(ConsumerAssignor::Uniform, &mut members[..size], &bench), 0, "G-553, {size} members");
         assert!(members[..size].iter().all(|member| member.target.len().abs_diff(127 / size) <= 1), "G-552");
     }
 }
@@ -71,7 +71,7 @@ fn any_subscriptions_get_a_complete_and_lasting_assignment() {
     let choices = ["", "t", "u", "w", "t u", "v w", "t v", "u v w", "t u v w"];
     for seed in seeds(300) {
         let mut dice = Dice::new(seed);
-        let assignor = [Assignor::Uniform, Assignor::Range][dice.index(2)];
+        let assignor = [ConsumerAssignor::Uniform, ConsumerAssignor::Range][dice.index(2)];
         let mut before: Vec<ConsumerMember> = Vec::new();
         for _ in 0..3 {
             let mut members = members(&(0..dice.index(9)).map(|_| choices[dice.index(9)]).collect::<Vec<_>>());
@@ -85,7 +85,7 @@ fn any_subscriptions_get_a_complete_and_lasting_assignment() {
                 assert_eq!(owners.len(), subscribers().count().min(1), "G-553, seed {seed}");
                 assert!(owners.iter().all(|owner| owner.own.subscribed.covers(&topic.name)), "G-553, seed {seed}");
                 let is_even = subscribers().all(|other| owners[0].target.len() <= other.target.len() + 1);
-                assert!(is_even || assignor == Assignor::Range, "G-552, seed {seed}");
+                assert!(is_even || assignor == ConsumerAssignor::Range, "G-552, seed {seed}");
             }
             assert_eq!(assign(assignor, &mut members, &bench), 0, "G-553, seed {seed}");
             before = members;

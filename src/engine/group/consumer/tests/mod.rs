@@ -10,13 +10,13 @@ mod random;
 use crate::coordinator::OffsetKey;
 use bytes::Bytes;
 
-use super::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, MemberRow, Pattern, TopicParts};
-use crate::catalog::{BrokerLevels, Case, CreateTopic, Defaults, Replication, Topic};
+use super::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, MemberRow, TopicParts, TopicPattern};
+use crate::catalog::{BrokerLevels, CreateTopic, NameCase, ReplicationPolicy, Topic, TopicDefaults};
 use crate::coordinator::groups::GroupEffects;
 use crate::coordinator::recover::LoadedRows;
 use crate::coordinator::rows::{RowKey, RowValue};
-use crate::coordinator::{CoordinatorState, Timer};
-use crate::group::epochs::Sender;
+use crate::coordinator::{CoordinatorState, CoordinatorTimer};
+use crate::group::epochs::HeartbeatSender;
 use crate::group::{
     AnyGroup, DepartureReason, GroupConfig, GroupReply, GroupRow, JoinRequest, JoinVersion, SyncRequest,
 };
@@ -59,7 +59,7 @@ pub(in crate::group) fn claim(member: &str, generation: i32) -> MemberClaim {
 /// A heartbeat that changes nothing.
 fn beat(member: &str, epoch: i32) -> HeartbeatRequest {
     HeartbeatRequest {
-        sender: Sender {
+        sender: HeartbeatSender {
             member: member.into(),
             epoch,
             instance: None,
@@ -86,7 +86,7 @@ pub(in crate::group) fn joining(member: &str, names: &str) -> HeartbeatRequest {
 }
 
 impl HeartbeatRequest {
-    fn with(mut self, change: impl FnOnce(&mut Sender)) -> Self {
+    fn with(mut self, change: impl FnOnce(&mut HeartbeatSender)) -> Self {
         change(&mut self.sender);
         self
     }
@@ -169,20 +169,20 @@ impl Bench {
     /// Lets time pass, and runs the timers.
     pub(in crate::group) fn wait(&mut self, ms: i32) {
         self.ms += i64::from(ms);
-        while self.state.due(self.ms).contains(&Timer::Group(group())) {
+        while self.state.due(self.ms).contains(&CoordinatorTimer::Group(group())) {
             let effects = self.state.expire_group(&group(), self.now());
             self.store(effects);
         }
     }
 
     pub(in crate::group) fn create(&mut self, name: &str, partitions: i32) {
-        let defaults = Defaults {
+        let defaults = TopicDefaults {
             has_history: true,
             partitions: 1,
             node_id: 1,
-            replication: Replication::Refuse,
+            replication: ReplicationPolicy::Refuse,
             levels: BrokerLevels::default(),
-            case: Case::Distinguished,
+            case: NameCase::Distinguished,
         };
         let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
         let plan = self.state.catalog().check_create(&spec, &defaults).unwrap();
@@ -228,7 +228,7 @@ impl Bench {
             }
             HeartbeatOutcome::NeedsMatch { pattern, revision } => {
                 assert!(request.matched.is_none() && self.written == 0);
-                let compiled = Pattern::compile(&pattern).map_err(|error| error.refusal)?;
+                let compiled = TopicPattern::compile(&pattern).map_err(|error| error.refusal)?;
                 let names = self.state.catalog().iter().map(|topic| topic.name.clone());
                 let topics = names.filter(|name| compiled.matches(name)).collect();
                 self.send(HeartbeatRequest { matched: Some(MatchedTopics { pattern, revision, topics }), ..request })

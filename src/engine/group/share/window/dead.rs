@@ -7,7 +7,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::{RecordState, Window, finished, length};
+use super::{RecordState, ShareWindow, finished, length};
 use crate::{Offset, PartitionId, Producer};
 
 /// How many ranges a window remembers for operators.
@@ -15,13 +15,13 @@ const REMEMBERED_RUNS: usize = 8;
 
 /// Why a group has given a record up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Cause {
+pub enum GiveUpCause {
     Rejected,
     /// It was released or abandoned at the delivery limit.
     Exhausted,
 }
 
-impl Cause {
+impl GiveUpCause {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Rejected => "rejected",
@@ -35,7 +35,7 @@ impl Cause {
 pub struct DeadRun {
     pub offsets: Range<Offset>,
     pub deliveries: i16,
-    pub cause: Cause,
+    pub cause: GiveUpCause,
 }
 
 impl DeadRun {
@@ -67,7 +67,7 @@ pub struct PendingBatch {
 
 /// What became of records that were given up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum GiveUpFate {
     Lettered,
     /// The group had no usable dead-letter topic.
     Dropped,
@@ -79,11 +79,11 @@ pub struct GivenUp {
     pub lettered: i64,
     pub dropped: i64,
     /// The newest comes last.
-    pub latest: Vec<(DeadRun, Fate)>,
+    pub latest: Vec<(DeadRun, GiveUpFate)>,
     pub pending_batch: Option<PendingBatch>,
 }
 
-impl Window {
+impl ShareWindow {
     /// Returns the records that are given up but not done yet.
     pub fn dead(&self) -> impl Iterator<Item = DeadRun> {
         self.runs_in(self.start()..self.end).filter_map(|(offsets, state)| match *state {
@@ -114,7 +114,7 @@ impl Window {
     }
 
     /// Makes records that were given up done.
-    pub(crate) fn bury(&mut self, runs: &[DeadRun], fate: Fate) {
+    pub(crate) fn bury(&mut self, runs: &[DeadRun], fate: GiveUpFate) {
         for run in runs {
             for (offsets, state) in self.cut_out(run.offsets.clone()) {
                 if matches!(state, RecordState::Dead { .. }) {
@@ -124,7 +124,7 @@ impl Window {
         }
         self.tidy();
         let GivenUp { lettered, dropped, latest, .. } = Arc::make_mut(&mut self.given_up);
-        let count = if fate == Fate::Lettered { lettered } else { dropped };
+        let count = if fate == GiveUpFate::Lettered { lettered } else { dropped };
         *count = count.saturating_add(DeadRun::records(runs));
         let newest = runs.iter().skip(runs.len().saturating_sub(REMEMBERED_RUNS));
         latest.extend(newest.map(|run| (run.clone(), fate)));

@@ -3,12 +3,12 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::{GivenUp, RecordState, Window, length};
+use super::{GivenUp, RecordState, ShareWindow, length};
 use crate::{MemberId, Offset};
 
 /// Records that a member holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Lock {
+pub struct AcquisitionLock {
     pub offsets: Range<Offset>,
     pub member: MemberId,
     /// Includes this delivery.
@@ -20,13 +20,13 @@ pub struct Lock {
 pub struct WindowView {
     /// The number of locked records, and the first of their locks.
     pub in_flight: i64,
-    pub locks: Vec<Lock>,
+    pub locks: Vec<AcquisitionLock>,
     /// The number of records whose dead letters are not written yet.
     pub owed: i64,
     pub given_up: Arc<GivenUp>,
 }
 
-impl Window {
+impl ShareWindow {
     pub fn view(&self, max_locks: usize) -> WindowView {
         let mut view = WindowView { in_flight: 0, locks: Vec::new(), owed: 0, given_up: Arc::clone(&self.given_up) };
         for (offsets, state) in self.runs_in(self.start()..self.end) {
@@ -34,7 +34,7 @@ impl Window {
                 RecordState::Acquired { deliveries, ref member, until_mono_ms } => {
                     view.in_flight = view.in_flight.saturating_add(length(&offsets));
                     if view.locks.len() < max_locks {
-                        view.locks.push(Lock { offsets, member: member.clone(), deliveries, until_mono_ms });
+                        view.locks.push(AcquisitionLock { offsets, member: member.clone(), deliveries, until_mono_ms });
                     }
                 }
                 RecordState::Dead { .. } => view.owed = view.owed.saturating_add(length(&offsets)),

@@ -4,8 +4,8 @@ use super::*;
 fn damaged_and_gone_are_final() {
     use Availability::{Damaged, Gone, Open, Unloaded};
     let view = |availability| match availability {
-        Open => Published::open(0, 5, 5, None),
-        Unloaded | Damaged | Gone => Published::unavailable(availability),
+        Open => PartitionView::open(0, 5, 5, None),
+        Unloaded | Damaged | Gone => PartitionView::unavailable(availability),
     };
     let check = |steps: &[Availability], last: Availability| {
         let shared = SharedPartition::unloaded(0);
@@ -24,10 +24,10 @@ fn damaged_and_gone_are_final() {
 #[test]
 fn a_sync_in_flight_does_not_bring_a_damaged_partition_back() {
     let shared = SharedPartition::unloaded(0);
-    shared.publish(Published::open(0, 5, 5, None));
-    shared.publish(Published::unavailable(Availability::Damaged));
+    shared.publish(PartitionView::open(0, 5, 5, None));
+    shared.publish(PartitionView::unavailable(Availability::Damaged));
     let mut outbox = Vec::new();
-    crate::owners::group_commit::publish_flushed(&shared, Published::open(0, 9, 9, None), &mut outbox);
+    crate::owners::group_commit::publish_flushed(&shared, PartitionView::open(0, 9, 9, None), &mut outbox);
     assert!(outbox.is_empty());
     assert_eq!(shared.published().availability, Availability::Damaged);
 }
@@ -36,9 +36,9 @@ fn a_sync_in_flight_does_not_bring_a_damaged_partition_back() {
 fn a_late_view_does_not_replace_the_oldest_open_transaction() {
     let shared = SharedPartition::unloaded(0);
     let holder = OldestOpen { producer: Producer { id: 1, epoch: 0 }, started_wall_ms: 7 };
-    shared.publish(Published::open(0, 9, 9, None));
-    shared.publish(Published::open(0, 5, 3, Some(holder)));
-    assert_eq!(shared.published(), Published::open(0, 9, 9, None));
-    shared.publish(Published::open(0, 9, 9, Some(holder)));
+    shared.publish(PartitionView::open(0, 9, 9, None));
+    shared.publish(PartitionView::open(0, 5, 3, Some(holder)));
+    assert_eq!(shared.published(), PartitionView::open(0, 9, 9, None));
+    shared.publish(PartitionView::open(0, 9, 9, Some(holder)));
     assert_eq!(shared.published().oldest_open, Some(holder), "an equally recent view replaces it");
 }

@@ -5,7 +5,9 @@ use oncelog_engine::partition::RetryCause;
 use oncelog_store::StoreError;
 
 use super::{BufferedSeal, SEALED_DAMAGED, TurnBuffer, seal_report};
-use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed};
+use crate::messages::{
+    CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, SealedPartition,
+};
 use crate::owners::partition::ownerless::{reply_damaged, reply_unopened};
 use crate::owners::partition::{MemoryState, PartitionOwner, PartitionTurn};
 
@@ -100,7 +102,8 @@ impl PartitionOwner {
                 self.seal(producer_id, number);
                 let end = self.log.next_offset();
                 let records = self.engine.open_records(producer_id, end);
-                let seal = Sealed { id, number, attempt, part: self.part, state: SealState::Requested, records };
+                let seal =
+                    SealedPartition { id, number, attempt, part: self.part, state: SealState::Requested, records };
                 self.report_seal(seal, end, turn);
             }
             PartitionMessage::Unseal { producer_id, number } => self.unseal(producer_id, number),

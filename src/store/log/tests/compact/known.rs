@@ -19,7 +19,7 @@ fn txn(producer: i64, key: u8) -> Act {
 /// Describes each batch by its base offset, its record count or its marker, and `h` for a delete horizon.
 fn outline(log: &Compacted) -> String {
     let describe = |batch: &Vec<u8>| {
-        let header = Header::read(batch).unwrap();
+        let header = BatchHeader::read(batch).unwrap();
         let what = match marker::read(batch).and_then(|marker| marker.outcome) {
             Some(Commit) => "C".to_owned(),
             Some(Abort) => "A".to_owned(),
@@ -81,7 +81,7 @@ fn time_runs_from_when_the_earlier_records_are_gone() {
         for (wait_ms, stays) in [(0, true), (RETENTION_MS - 1, true), (1, false)] {
             log.play(&Wait(wait_ms));
             log.compact(LIMITS).unwrap();
-            let is_there = log.batches().iter().any(|batch| Header::read(batch).unwrap().base_offset == offset);
+            let is_there = log.batches().iter().any(|batch| BatchHeader::read(batch).unwrap().base_offset == offset);
             assert_eq!(is_there, stays, "T-552: {case}, after {wait_ms} ms more");
         }
     }
@@ -121,8 +121,10 @@ fn segments_are_merged_within_their_limits() {
         // The timestamps are 2000, 2020, 2029, 2049, 2008 and 2017.
         (size * 6, Some(25), vec![0, 2, 6]),
     ] {
-        let mut log =
-            Compacted { settings: Compaction { segment_bytes, merge_span_ms, ..EAGER }, ..Compacted::after(&acts) };
+        let mut log = Compacted {
+            settings: CompactionConfig { segment_bytes, merge_span_ms, ..EAGER },
+            ..Compacted::after(&acts)
+        };
         log.play(&PASS);
         assert_eq!(log.rig.log.extents().iter().map(|span| span.base).collect::<Vec<_>>(), bases);
         log.check();
@@ -159,7 +161,8 @@ fn gaps_are_damage_unless_compaction_made_them() {
 
 #[test]
 fn a_lost_or_shortened_compacted_segment_is_damage() {
-    let mut log = Compacted { settings: Compaction { segment_bytes: 600, ..EAGER }, ..Compacted::after(&history(12)) };
+    let mut log =
+        Compacted { settings: CompactionConfig { segment_bytes: 600, ..EAGER }, ..Compacted::after(&history(12)) };
     log.play(&PASS);
     let spans = log.rig.log.extents();
     let second = Path::new(DIR).join(format!("{:020}.log", spans[1].base));
@@ -169,8 +172,14 @@ fn a_lost_or_shortened_compacted_segment_is_damage() {
     for disk in [lost, short] {
         assert!(matches!(log.rig.reopened(&disk, 0), Err(StoreError::Damaged(_))));
         assert_ne!(log.damage(&disk), []);
-        let facts =
-            LogFacts { point: None, log_start: 0, clean: false, proven_end: 0, tail: Tail::MayBeTorn, starts: &ANY };
+        let facts = LogFacts {
+            point: None,
+            log_start: 0,
+            clean: false,
+            proven_end: 0,
+            tail: CrashTail::MayBeTorn,
+            starts: &ANY,
+        };
         let salvaged = Log::open_damaged(Arc::new(disk), Path::new(DIR), SETTINGS, facts, &mut State::new()).unwrap();
         assert!((spans[1].base..spans[1].end).contains(&salvaged.end), "gaps do not end the readable part");
     }

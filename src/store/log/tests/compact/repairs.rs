@@ -6,7 +6,7 @@ use oncelog_engine::SortedSet;
 
 use super::*;
 use crate::disk::Disk;
-use crate::log::repair::{self, LogState, Losses, MendKind};
+use crate::log::repair::{self, LogState, LossPolicy, MendKind};
 
 /// Returns a log with thinned batches, gaps and markers, and its files from before the last compaction.
 fn compacted(has_lists: bool) -> (Compacted, MemDisk) {
@@ -39,14 +39,14 @@ fn files(disk: &MemDisk, suffix: &str) -> SortedMap<PathBuf, Vec<u8>> {
 fn repaired(log: &Compacted, disk: &MemDisk, backup: Option<&MemDisk>, case: &str) -> (MemDisk, Vec<Offset>) {
     let (copy, dir) = (disk.killed(), Path::new(DIR));
     let (disk, backup) = (Arc::new(copy.clone()) as _, backup.map(|backup| Arc::new(backup.killed()) as _));
-    let (point, tail, backup) = (log.rig.point, Tail::MayBeTorn, backup.as_ref().map(|backup| (backup, dir)));
+    let (point, tail, backup) = (log.rig.point, CrashTail::MayBeTorn, backup.as_ref().map(|backup| (backup, dir)));
     let starts = Incarnations::up_to(log.rig.epoch);
     let facts = LogFacts { point, log_start: 0, clean: true, proven_end: 0, tail, starts: &starts };
     let (decided, ongoing, chosen) = (Vec::new(), SortedSet::new(), SortedMap::new());
     let state = LogState { topic: TOPIC, facts, is_transactional: true, decided, ongoing, chosen };
     let plan = repair::plan(&disk, dir, &state, backup).unwrap();
     let case = format!("{case}: {:?}", plan.mends);
-    assert!(plan.is_complete(Losses::Accept), "{case}");
+    assert!(plan.is_complete(LossPolicy::Accept), "{case}");
     let damaged: Vec<PathBuf> = log.damage(&copy).into_iter().map(|finding| finding.path).collect();
     let point = plan.apply(&disk, dir, &state, backup, &damaged).unwrap();
     let (opened, _, state) = open(&copy, LogFacts { point, ..facts }).unwrap();
@@ -66,7 +66,7 @@ fn flip_and_repair(log: &Compacted, before: &MemDisk, (path, start): (&Path, usi
     let (disk, case) = (log.rig.disk.killed(), format!("{path:?} at {start}, bit {bit}, {is_unlisted_offset}"));
     disk.damage(path, |bytes| bytes[start + bit / 8] ^= 1 << (bit % 8)).unwrap();
     // Without a list, a batch that has moved within a gap looks like a damaged index at most.
-    let is_index = |finding: &Finding| finding.path.to_string_lossy().ends_with("index");
+    let is_index = |finding: &FileFinding| finding.path.to_string_lossy().ends_with("index");
     if log.damage(&disk).iter().all(is_index) {
         assert!(is_unlisted_offset, "verify finds nothing: {case}");
         return false;

@@ -1,7 +1,7 @@
 //! Interrupts compaction at every change that it makes to the disk, and lets other work meet a swap.
 
 use super::*;
-use crate::faults::{DiskFault, Operation, Rule};
+use crate::faults::{DiskFault, DiskFaultRule, Operation};
 use crate::mem_disk::PowerCut;
 
 /// A log that was compacted once, and whose next pass merges segments, drops aborted records and removes tombstones.
@@ -64,7 +64,10 @@ fn a_full_disk_at_any_step_only_stops_the_pass() {
     for operation in [Operation::Create, Operation::Write, Operation::Rename, Operation::Remove] {
         for after in 0.. {
             let mut log = start.on_disk(start.rig.disk.killed());
-            log.rig.disk.faults().add(Rule { after, ..Rule::always(operation, "", DiskFault::NoSpace) });
+            log.rig
+                .disk
+                .faults()
+                .add(DiskFaultRule { after, ..DiskFaultRule::always(operation, "", DiskFault::NoSpace) });
             match log.compact(LIMITS) {
                 Ok(_) if after > 0 => break,
                 Ok(_) => panic!("compaction never does {operation:?}"),

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use oncelog_cluster::memory::BucketFault;
 use oncelog_cluster::{
-    Bucket, EmergencySnapshot, Fenced, Finished, RescueUse, RestoreRequest, Restored, Writer, restore,
+    Bucket, EmergencySnapshot, FinishedCheckpoint, LeaderWriter, RescueUse, RestoreFencing, RestoreRequest,
+    RestoreResult, restore,
 };
 use oncelog_store::StoreError;
 
@@ -17,7 +18,7 @@ use crate::cluster::{Cluster, ID};
 #[derive(Default)]
 pub(super) struct Rescues {
     /// Its leader may have been replaced since.
-    running: Option<(EmergencySnapshot, Arc<Writer>)>,
+    running: Option<(EmergencySnapshot, Arc<LeaderWriter>)>,
     /// The confirmed state of each rescue that was begun, by the number of its last group.
     states: BTreeMap<i64, State>,
     /// The highest of those numbers that a leader has reported as saved.
@@ -27,12 +28,12 @@ pub(super) struct Rescues {
     pub(super) restored: usize,
 }
 
-fn restore_at(cluster: &mut Cluster, at_wall_ms: Option<i64>) -> (Restored, State) {
+fn restore_at(cluster: &mut Cluster, at_wall_ms: Option<i64>) -> (RestoreResult, State) {
     let request =
         RestoreRequest { at_wall_ms, skips_leader_check: true, accepts_loss: true, ..RestoreRequest::default() };
     let restored = restore(&cluster.process().setup(), request, &|_| {}).expect("a restore from the bucket alone");
     assert_eq!(restored.missing_objects, 0, "objects are lost");
-    assert_eq!(restored.fenced, Fenced::Everybody);
+    assert_eq!(restored.fenced, RestoreFencing::Everybody);
     (restored, state_of(&cluster.take_over().0))
 }
 
@@ -94,7 +95,7 @@ impl Model {
         Ok(())
     }
 
-    pub(super) fn check_collected_rescues(&mut self, finished: &Finished) {
+    pub(super) fn check_collected_rescues(&mut self, finished: &FinishedCheckpoint) {
         if self.rescues.is_none() {
             return;
         }
