@@ -2,12 +2,11 @@
 
 use std::io::Write;
 use std::path::PathBuf;
-use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
 
-use oncelog_demo::{DemoError, run_load, verify};
+use oncelog_demo::{DemoError, DemoMode};
 
 use crate::broker::run_to_end;
 use crate::servers::Servers;
@@ -34,11 +33,7 @@ impl Demo {
     pub(crate) fn run(&self, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
         let addresses = self.servers.addresses().map_err(DemoError::Flags)?;
         let bootstrap = self.credentials.bootstrap(&addresses).map_err(DemoError::Flags)?;
-        run_to_end(pin!(async {
-            match self.verify {
-                true => verify::run(bootstrap, self.length, self.state.clone(), out).await,
-                false => run_load(bootstrap, self.length, out).await,
-            }
-        }))?
+        let mode = if self.verify { DemoMode::Verify { state: self.state.clone() } } else { DemoMode::Load };
+        run_to_end(oncelog_demo::run(mode, bootstrap, self.length, out).as_mut())?
     }
 }

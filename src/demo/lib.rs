@@ -9,12 +9,13 @@ mod counters;
 mod faulty;
 mod readers;
 mod shop;
-pub mod verify;
+mod verify;
 mod workload;
 
 use std::convert::Infallible;
 use std::future::Future;
 use std::io::{self, Write};
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,8 +51,28 @@ pub enum DemoError {
     System(#[from] io::Error),
 }
 
+pub enum DemoMode {
+    Load,
+    /// The file, or a default one, records the acknowledged transactions for the next run.
+    Verify {
+        state: Option<PathBuf>,
+    },
+}
+
 /// Runs until `length` has passed, or until SIGTERM or SIGINT.
-pub async fn run_load(
+pub fn run<'a>(
+    mode: DemoMode,
+    bootstrap: BootstrapOptions,
+    length: Option<Duration>,
+    out: &'a mut (dyn Write + Send),
+) -> Pin<Box<dyn Future<Output = Result<(), DemoError>> + 'a>> {
+    match mode {
+        DemoMode::Load => Box::pin(run_load(bootstrap, length, out)),
+        DemoMode::Verify { state } => Box::pin(verify::run(bootstrap, length, state, out)),
+    }
+}
+
+async fn run_load(
     bootstrap: BootstrapOptions,
     length: Option<Duration>,
     out: &mut (dyn Write + Send),

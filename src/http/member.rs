@@ -5,6 +5,7 @@
 use std::error::Error;
 use std::sync::{Arc, OnceLock};
 
+use futures_util::future::BoxFuture;
 use http_body_util::BodyExt;
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::{Body, Bytes, Incoming};
@@ -82,19 +83,19 @@ impl MemberPorts {
         self.leading.get_or_init(|| (Arc::new(admin), console.map(console::Port::new)));
     }
 
-    pub async fn serve_admin(self: Arc<Self>, listener: TcpListener, stop: watch::Receiver<bool>) {
+    pub fn serve_admin(self: Arc<Self>, listener: TcpListener, stop: watch::Receiver<bool>) -> BoxFuture<'static, ()> {
         let listening = self.following.listening(listener);
-        self.serve(HttpPort::Admin, listening, admin::MAX_CONNECTIONS, stop).await;
+        Box::pin(self.serve(HttpPort::Admin, listening, admin::MAX_CONNECTIONS, stop))
     }
 
-    pub async fn serve_console(
+    pub fn serve_console(
         self: Arc<Self>,
         listener: TcpListener,
         tls: Option<Arc<TlsServer>>,
         stop: watch::Receiver<bool>,
-    ) {
+    ) -> BoxFuture<'static, ()> {
         let listening = Listening { listener, name: "console", tls, is_secured: self.config.is_secured() };
-        self.serve(HttpPort::Console, listening, console::MAX_CONNECTIONS, stop).await;
+        Box::pin(self.serve(HttpPort::Console, listening, console::MAX_CONNECTIONS, stop))
     }
 
     async fn serve(self: Arc<Self>, port: HttpPort, listening: Listening, most: usize, stop: watch::Receiver<bool>) {

@@ -20,6 +20,7 @@ mod watchdog;
 
 use std::sync::Arc;
 
+use futures_util::future::{BoxFuture, join3};
 use tokio::sync::{Mutex, watch};
 
 use oncelog_broker::telemetry::BrokerTracer;
@@ -58,12 +59,13 @@ impl BrokerMonitor {
     }
 
     /// Runs until `stop` becomes true, or its sender is dropped.
-    pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
-        let work =
-            async { tokio::join!(self.take_samples(), self.open_queued_partitions(), self.watch_open_transactions()) };
-        tokio::select! {
-            _ = Box::pin(work) => {}
-            _ = stop.wait_for(|over| *over) => {}
-        }
+    pub fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let work = join3(self.take_samples(), self.open_queued_partitions(), self.watch_open_transactions());
+            tokio::select! {
+                _ = work => {}
+                _ = stop.wait_for(|over| *over) => {}
+            }
+        })
     }
 }

@@ -32,7 +32,7 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 const FINISH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Writes and checks until the duration has passed or a signal arrives, and then runs a final check.
-pub async fn run(
+pub(super) async fn run(
     bootstrap: BootstrapOptions,
     length: Option<Duration>,
     state: Option<PathBuf>,

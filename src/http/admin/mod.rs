@@ -21,6 +21,7 @@ mod whole;
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper::header::AUTHORIZATION;
@@ -109,16 +110,20 @@ impl AdminServer {
 }
 
 /// Serves until `stop` becomes true, then waits briefly for running requests.
-pub async fn serve(listener: TcpListener, state: AdminState, gate: AdminAuthenticator, stop: watch::Receiver<bool>) {
+pub fn serve(
+    listener: TcpListener,
+    state: AdminState,
+    gate: AdminAuthenticator,
+    stop: watch::Receiver<bool>,
+) -> BoxFuture<'static, ()> {
     let port = Arc::new(AdminServer { state, gate });
     let listening = port.listening(listener);
-    connections::serve(
+    Box::pin(connections::serve(
         listening,
         MAX_CONNECTIONS,
         move |request, remote| Arc::clone(&port).respond(request, remote),
         stop,
-    )
-    .await;
+    ))
 }
 
 #[cfg(test)]

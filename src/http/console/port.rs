@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use futures_util::future::BoxFuture;
 use http_body_util::{Either, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{ACCEPT_ENCODING, CONTENT_DISPOSITION, CONTENT_ENCODING, HeaderMap, HeaderValue};
@@ -49,11 +50,16 @@ pub(crate) struct Port {
 }
 
 /// Serves until `stop` becomes true.
-pub async fn serve(listener: TcpListener, console: Console, tls: Option<Arc<TlsServer>>, stop: watch::Receiver<bool>) {
+pub fn serve(
+    listener: TcpListener,
+    console: Console,
+    tls: Option<Arc<TlsServer>>,
+    stop: watch::Receiver<bool>,
+) -> BoxFuture<'static, ()> {
     let listening = Listening { listener, name: "console", tls, is_secured: console.ops.config.is_secured() };
     let port = Port::new(console);
     let route = move |request, remote: Remote| Arc::clone(&port).handle(request, remote.address);
-    connections::serve(listening, MAX_CONNECTIONS, route, stop).await;
+    Box::pin(connections::serve(listening, MAX_CONNECTIONS, route, stop))
 }
 
 impl Port {

@@ -34,6 +34,7 @@ use oncelog_store::names::IMPORT_UNFINISHED;
 use super::progress::{ProgressLine, warn};
 use super::size;
 use failure::Failure;
+use futures_util::future::LocalBoxFuture;
 use listing::Asked;
 use passes::{Copier, Depth};
 use retries::RetryPolicy;
@@ -57,7 +58,11 @@ pub struct Importer {
 
 impl Importer {
     /// Returns the report.
-    pub async fn run(&self, config: &Config, root: &Path) -> Result<String, String> {
+    pub fn run<'a>(&'a self, config: &'a Config, root: &'a Path) -> LocalBoxFuture<'a, Result<String, String>> {
+        Box::pin(self.import_and_compare(config, root))
+    }
+
+    async fn import_and_compare(&self, config: &Config, root: &Path) -> Result<String, String> {
         let mut report = String::new();
         if !(self.verify && target::is_finished(root)) {
             report = Box::pin(self.import(root, config)).await.map_err(|failure| failure.to_string())?;
