@@ -2,7 +2,8 @@
 #
 #   docker build -t oncelog:release .  needs BuildKit, which is the default since Docker 23
 #
-#   --build-arg PROFILE=dev            not optimized, and compiled much sooner
+#   --build-arg PROFILE=quick          optimizes only the broker, and is compiled sooner
+#   --build-arg PROFILE=dist           optimizes the whole program as one unit, as packages do
 #   --build-arg LIBC=musl              with musl instead of glibc; our checks do not cover it
 #   --target shell                     with a small shell, for Testcontainers and compose files made for Kafka
 #   --target from-binary               no base image at all: the context has `rootfs`, made by docker/rootfs
@@ -21,11 +22,11 @@ RUN if [ "${LIBC}" = musl ]; then \
         apt-get update && apt-get install -y --no-install-recommends musl-tools && rm -rf /var/lib/apt/lists/* \
         && rustup target add "$(uname -m)-unknown-linux-musl"; \
     fi
-# Cargo's profile. `dist` is for releases, and takes several times as long to compile as `dev`, which Compose chooses.
-ARG PROFILE=dist
+# Cargo's profile. Compose chooses `quick`.
+ARG PROFILE=release
 # cargo-auditable embeds the dependency list in a release's binary for vulnerability scanners.
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
-    if [ "${PROFILE}" = dist ]; then cargo install --locked cargo-auditable@0.7.7; fi
+    if [ "${PROFILE}" = release ] || [ "${PROFILE}" = dist ]; then cargo install --locked cargo-auditable@0.7.7; fi
 
 COPY . .
 # The context has only the manifests of the workspace's other members, and Cargo looks for these two libraries.
@@ -36,7 +37,7 @@ ENV CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false RUSTFLAGS="-C target-featu
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
     target="$(uname -m)-unknown-linux-${LIBC}" \
-    && if [ "${PROFILE}" = dist ]; then set -- cargo auditable; else set -- cargo; fi \
+    && if [ "${PROFILE}" = release ] || [ "${PROFILE}" = dist ]; then set -- cargo auditable; else set -- cargo; fi \
     && if [ "${PROFILE}" = dev ]; then folder=debug; else folder="${PROFILE}"; fi \
     && ONCELOG_REVISION="${REVISION}" "$@" build --locked --profile "${PROFILE}" --bin oncelog --target "${target}" \
     && docker/rootfs "target/${target}/${folder}/oncelog" /rootfs

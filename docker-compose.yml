@@ -20,8 +20,8 @@ services:
     build: &build
       context: .
       args:
-        # `dev` compiles soonest, and is not optimized. To measure the broker, set CARGO_PROFILE=release.
-        PROFILE: ${CARGO_PROFILE:-dev}
+        # `quick` optimizes the broker, but not the commands and the console. CARGO_PROFILE=release optimizes those too.
+        PROFILE: ${CARGO_PROFILE:-quick}
         REVISION: ${ONCELOG_REVISION:-unknown}
     hostname: oncelog
     environment:
