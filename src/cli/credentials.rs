@@ -11,7 +11,7 @@ use oncelog_admin_api::client::{AdminAuthorization, AdminPort};
 use oncelog_auth::tls::{ServerTrust, client_config};
 use oncelog_client::{BootstrapOptions, ClientSecurity, SaslLogin};
 use oncelog_config::{
-    CERTS_DIR, ClientAuth, Config, Environment, HostPort, KeyPairFiles, KeyStore, Mechanism, PemSource, Secret,
+    CERTS_DIR, ClientAuth, Config, Environment, HostPort, KeyPairFiles, KeyStore, Mechanism, Secret, SecretSource,
 };
 use oncelog_store::names::LOCAL_TOKEN;
 
@@ -149,9 +149,9 @@ fn trust(ca_file: PathBuf) -> ServerTrust {
 /// The password is in this variable, or in the file that the same with `_FILE` names.
 fn store(path: PathBuf, password_setting: &'static str) -> KeyStore {
     let name = password_setting.trim_start_matches("ONCELOG_CLIENT_");
-    let in_file = file(None, &format!("{name}_FILE")).map(PemSource::File);
-    let password = in_file.or_else(|| variable(name).map(|text| PemSource::Text(Secret::new(text))));
-    KeyStore { source: PemSource::File(path), password, password_setting }
+    let in_file = file(None, &format!("{name}_FILE")).map(SecretSource::File);
+    let password = in_file.or_else(|| variable(name).map(|text| SecretSource::Text(Secret::new(text))));
+    KeyStore { source: SecretSource::File(path), password, password_setting }
 }
 
 fn variable(name: &str) -> Option<String> {

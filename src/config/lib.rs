@@ -92,7 +92,7 @@ pub use memory::{AvailableMemory, MemorySource};
 pub use registry::SchemaRegistry;
 pub use secret::{Secret, hide_url_secrets};
 pub use security::{
-    CERTS_DIR, JwksLocation, KeyPairFiles, KeyStore, Mechanism, OAuthConfig, PemSource, SecurityProtocol, TlsConfig,
+    CERTS_DIR, JwksLocation, KeyPairFiles, KeyStore, Mechanism, OAuthConfig, SecretSource, SecurityProtocol, TlsConfig,
 };
 pub use settings::*;
 pub use sources::{Environment, ValueOrigin};

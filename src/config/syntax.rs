@@ -6,7 +6,7 @@ use figment::value::Value;
 
 use super::secret::HIDDEN;
 use super::transactions::prefix_timeouts;
-use super::{DeclaredAcl, JwksLocation, Mechanism, PemSource, Secret, SecurityProtocol, acls, users};
+use super::{DeclaredAcl, JwksLocation, Mechanism, Secret, SecretSource, SecurityProtocol, acls, users};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Syntax {
@@ -56,7 +56,7 @@ impl Syntax {
             Self::PlainUrl(_) if text(value)?.contains(['@', '?']) => return Err("it has a user or a query".to_owned()),
             Self::Prefix => value.as_str().ok_or("it is not text")?.to_owned(),
             Self::HttpUrl => super::registry::url(text(value)?)?,
-            Self::Store => PemSource::of(text(value)?).to_string(),
+            Self::Store => SecretSource::of(text(value)?).to_string(),
             Self::File | Self::Text(_) | Self::PlainUrl(_) => text(value)?.to_owned(),
             Self::SecretText(_) => text(value).map(|_| HIDDEN.to_owned())?,
             Self::Token if Secret::new(text(value)?).is_token() => HIDDEN.to_owned(),

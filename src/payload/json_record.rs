@@ -56,7 +56,7 @@ fn decoded(described: Option<&RawValue>) -> Result<Option<DecodedValue>, String>
 /// The fields of one object.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object such as {\"key\":\"k\",\"value\":\"v\"}")]
-pub struct JsonFields {
+pub struct JsonRecordFields {
     key: Option<Json>,
     /// It must be present, so that no record becomes a tombstone by an oversight.
     #[serde(alias = "payload", deserialize_with = "Option::deserialize")]
@@ -137,7 +137,7 @@ impl<'de> Visitor<'de> for Headers {
     }
 }
 
-impl JsonFields {
+impl JsonRecordFields {
     pub fn parse(self) -> Result<ParsedRecord, String> {
         // A batch stores differences, which must not overflow.
         if self.timestamp_unix_ms.is_some_and(|timestamp| !(i64::MIN / 2..i64::MAX).contains(&timestamp)) {

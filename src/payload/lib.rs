@@ -147,7 +147,7 @@ pub fn decode_with(kind: &str, text: &str, references: &[(&str, &str)], body: &[
 }
 
 /// Decodes the records of one page or one command. It blocks, so it must not run on a thread of the runtime.
-pub struct RecordDecoder {
+pub struct SchemaDecoder {
     registry: Option<(Arc<RegistryClient>, Handle)>,
     /// How much longer it may wait for the registry, in all.
     patience: Duration,
@@ -157,7 +157,7 @@ pub struct RecordDecoder {
     schemas: SortedMap<(i32, RecordPart), Found>,
 }
 
-impl RecordDecoder {
+impl SchemaDecoder {
     /// With a registry, this must be called within a runtime, which must run while the decoder is used.
     pub fn new(registry: Option<&Arc<RegistryClient>>, patience: Duration) -> Self {
         let registry = registry.map(|registry| (Arc::clone(registry), Handle::current()));

@@ -27,12 +27,12 @@ pub struct ChangeAuthor {
     pub address: Option<SocketAddr>,
     /// The name that a request to the console gives, with how it was admitted.
     pub operator: Option<String>,
-    pub consuming: CommitterKind,
+    pub consuming: CommitterConsumes,
 }
 
 /// Whether the author of an offset commit reads records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CommitterKind {
+pub enum CommitterConsumes {
     No,
     /// A client on its host does, with the same default client id. That may be another program.
     Perhaps,
@@ -42,12 +42,12 @@ pub enum CommitterKind {
 
 impl ChangeAuthor {
     pub fn new(principal: Principal, address: SocketAddr) -> Self {
-        Self { principal, address: Some(address), operator: None, consuming: CommitterKind::No }
+        Self { principal, address: Some(address), operator: None, consuming: CommitterConsumes::No }
     }
 
     /// The author of what the broker's settings declare.
     pub fn settings() -> Self {
-        Self { principal: Principal::operator(), address: None, operator: None, consuming: CommitterKind::No }
+        Self { principal: Principal::operator(), address: None, operator: None, consuming: CommitterConsumes::No }
     }
 }
 

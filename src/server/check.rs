@@ -3,7 +3,7 @@
 
 use oncelog_auth::TokenChecker;
 use oncelog_auth::tls::TlsServer;
-use oncelog_config::{CERTS_DIR, Config, ConsoleBind, KeyStore, PemSource};
+use oncelog_config::{CERTS_DIR, Config, ConsoleBind, KeyStore, SecretSource};
 use oncelog_store::unfinished::{refuse_unfinished_copy, refuse_unfinished_repair};
 
 use super::cluster::{BackEnds, refuse_other_mode};
@@ -57,5 +57,5 @@ pub(super) fn data_dir(config: &Config) -> Result<(), StartError> {
 /// Whether it is a development certificate, which a startup first creates.
 fn is_generated(config: &Config, store: &KeyStore) -> bool {
     let dir = config.data_dir.join(CERTS_DIR);
-    config.dev_certs.is_some() && matches!(&store.source, PemSource::File(path) if path.starts_with(&dir))
+    config.dev_certs.is_some() && matches!(&store.source, SecretSource::File(path) if path.starts_with(&dir))
 }

@@ -11,7 +11,7 @@ use oncelog_runtime::reading::{FetchReader, LogSource};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use oncelog_auth::tls::MemberKey;
+use oncelog_auth::tls::TunnelKeyPair;
 use oncelog_broker::api::service::RequestService;
 use oncelog_broker::net::tunnel::{TunnelDialer, TunnelPort};
 use oncelog_broker::net::{FollowerService, NetLimits, NetworkState};
@@ -61,7 +61,7 @@ fn contact(
     config: &Config,
     listening: &[(ListenerName, SocketAddr)],
     tunnel_port: u16,
-    key: &MemberKey,
+    key: &TunnelKeyPair,
 ) -> MemberContact {
     let address = |HostPort { host, port }| MemberAddress { host, port };
     let listeners = sockets::advertised(config, listening).into_iter();
@@ -113,8 +113,8 @@ impl ClusterPorts {
         let (sockets, admin_port) = sockets.listen_on_admin()?;
         let mut serving = Serving::new(sockets.addresses()?, &admin_port)?;
         let tunnels = sockets::listen_for_tunnels(config)?;
-        let key =
-            MemberKey::generate().map_err(|error| StartError(format!("no key for tunnels can be made: {error}")))?;
+        let key = TunnelKeyPair::generate()
+            .map_err(|error| StartError(format!("no key for tunnels can be made: {error}")))?;
         let tunnel_at = tunnels.local_addr().map_err(|error| StartError(format!("cluster.bind: {error}")))?;
         let contact = contact(config, &serving.listening, tunnel_at.port(), &key);
         let membership = Arc::new(ClusterMembership::new(

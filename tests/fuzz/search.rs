@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use oncelog_engine::batch::build::{BatchToWrite, RecordToWrite};
 use oncelog_engine::batch::contents::BatchContents;
-use oncelog_payload::{RecordDecoder, RecordSearch, SearchFilter, SearchVerdict};
+use oncelog_payload::{RecordSearch, SchemaDecoder, SearchFilter, SearchVerdict};
 
 use crate::Seeds;
 use crate::schemas::{SEPARATOR, split};
@@ -15,7 +15,7 @@ fn judge(filter: &SearchFilter, value: &[u8]) -> SearchVerdict {
     let batch = batch.encode().unwrap();
     let contents = BatchContents::of(&batch, usize::MAX).unwrap();
     let record = contents.records().next().unwrap().unwrap();
-    RecordSearch::new(filter).judge(&RecordDecoder::new(None, Duration::ZERO).show("t", &record))
+    RecordSearch::new(filter).judge(&SchemaDecoder::new(None, Duration::ZERO).show("t", &record))
 }
 
 pub(crate) fn check(input: &[u8]) {

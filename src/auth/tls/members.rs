@@ -26,13 +26,13 @@ const NAME: &str = "member.oncelog";
 /// The SHA-256 of a certificate.
 pub type CertFingerprint = [u8; 32];
 
-pub struct MemberKey {
+pub struct TunnelKeyPair {
     pub fingerprint: CertFingerprint,
     client: Arc<ClientConfig>,
     server: TlsAcceptor,
 }
 
-impl MemberKey {
+impl TunnelKeyPair {
     pub fn generate() -> Result<Self, Box<dyn std::error::Error>> {
         let pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
         let certificate = CertificateParams::new([NAME.to_owned()])?.self_signed(&pair)?;

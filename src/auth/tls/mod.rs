@@ -18,7 +18,7 @@ use std::sync::Arc;
 use rustls::crypto::{CryptoProvider, SupportedKxGroup, ring};
 
 pub use client::{ClientStream, ServerTrust, client_config, connect, trusting_nobody};
-pub use members::{CertFingerprint, MemberKey};
+pub use members::{CertFingerprint, TunnelKeyPair};
 pub use metered::MeteredSocket;
 pub use reasons::{of_certificate, of_protocol};
 pub use server::{ServerFiles, ServerStream, TlsServer};

@@ -13,7 +13,7 @@ use rustls::{ConfigBuilder, ServerConfig, WantsVerifier};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsAcceptor;
 
-use oncelog_config::{ClientAuth, KeyStore, PemSource, TlsConfig};
+use oncelog_config::{ClientAuth, KeyStore, SecretSource, TlsConfig};
 use oncelog_engine::access::Principal;
 use oncelog_metrics::{CertificateExpiry, Metrics};
 
@@ -138,7 +138,7 @@ fn refusal(why: String) -> io::Error {
 }
 
 fn fingerprint(files: &ServerFiles) -> Fingerprint {
-    let digest = |source: Option<&PemSource>| Some(sha256(&bytes(source?).ok()?));
+    let digest = |source: Option<&SecretSource>| Some(sha256(&bytes(source?).ok()?));
     let stores = [Some(&files.own.cert), Some(&files.own.key), files.client_cas.as_ref()];
     let [[a, b], [c, d], [e, f]] = stores.map(|it| [it.map(|it| &it.source), it.and_then(|it| it.password.as_ref())]);
     [a, b, c, d, e, f].map(digest)

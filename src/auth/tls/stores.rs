@@ -10,7 +10,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use x509_parser::asn1_rs::{FromDer, Sequence};
 
-use oncelog_config::{KeyPairFiles, KeyStore, PemSource, Secret};
+use oncelog_config::{KeyPairFiles, KeyStore, Secret, SecretSource};
 
 use super::curves::signing_key;
 use crate::certificate::Fields;
@@ -27,11 +27,11 @@ enum Content {
     Pkcs12(Pkcs12Archive),
 }
 
-pub(super) fn bytes(source: &PemSource) -> Result<Vec<u8>, String> {
+pub(super) fn bytes(source: &SecretSource) -> Result<Vec<u8>, String> {
     match source {
-        PemSource::File(path) => read(path),
+        SecretSource::File(path) => read(path),
         // A variable often has its line breaks as escapes.
-        PemSource::Text(text) => {
+        SecretSource::Text(text) => {
             Ok(text.expose().replace("\\n", "\n").replace("\\r", "").replace('\\', "").into_bytes())
         }
     }
@@ -72,8 +72,8 @@ fn is_pkcs12(bytes: &[u8]) -> bool {
 fn decrypt(pkcs12: &[u8], store: &KeyStore, convert: &str) -> Result<Pkcs12Archive, String> {
     let KeyStore { source: name, password, password_setting } = store;
     let secret = match password {
-        Some(PemSource::File(path)) => Secret::from_file(path)?,
-        Some(PemSource::Text(text)) => text.clone(),
+        Some(SecretSource::File(path)) => Secret::from_file(path)?,
+        Some(SecretSource::Text(text)) => text.clone(),
         None => Secret::new(""),
     };
     Pkcs12Archive::from_pkcs12(pkcs12, secret.expose()).map_err(|error| {

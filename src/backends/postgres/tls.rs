@@ -9,7 +9,7 @@ use std::sync::Arc;
 use rustls::ClientConfig;
 
 use oncelog_auth::tls::{ServerTrust, client_config};
-use oncelog_config::{KeyPairFiles, KeyStore, PemSource, Secret};
+use oncelog_config::{KeyPairFiles, KeyStore, Secret, SecretSource};
 
 use super::source::GivenSettings;
 
@@ -124,7 +124,7 @@ impl Tls {
             Some(ca) => format!("{}: {why}", ca.setting),
         })?;
         if let Some(OwnCertificate { cert, key, password }) = &self.own {
-            let password = password.clone().map(PemSource::Text);
+            let password = password.clone().map(SecretSource::Text);
             let key = KeyStore { password, password_setting: "sslpassword in cluster.database", ..KeyStore::file(key) };
             config = client_config(&trust, Some(&KeyPairFiles { cert: KeyStore::file(cert), key }))
                 .map_err(|why| format!("sslcert and sslkey of cluster.database: {why}"))?;

@@ -9,7 +9,7 @@ use kafka_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use oncelog_engine::quirks::is_default_client_id;
 use oncelog_engine::txn::ConsumerOffset;
 use oncelog_engine::{GroupId, PartitionId};
-use oncelog_runtime::audit::{ChangeAuthor, CommitterKind};
+use oncelog_runtime::audit::{ChangeAuthor, CommitterConsumes};
 use oncelog_runtime::messages::CommitOffsets;
 
 use super::commit_entries::{CommitEntries, CommitEntry};
@@ -50,8 +50,11 @@ fn author(ctx: &Ctx, call: &Call, request: &OffsetCommitRequest) -> Option<Chang
     }
     // Its idle connection for Fetch is closed after a while, if it reads from a follower.
     call.count_as_consumer(ctx.broker.reader());
-    let consuming =
-        if is_default_client_id(client_id.unwrap_or_default()) { CommitterKind::Perhaps } else { CommitterKind::Yes };
+    let consuming = if is_default_client_id(client_id.unwrap_or_default()) {
+        CommitterConsumes::Perhaps
+    } else {
+        CommitterConsumes::Yes
+    };
     Some(ChangeAuthor { consuming, ..call.author() })
 }
 

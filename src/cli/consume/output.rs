@@ -15,7 +15,7 @@ use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::{BatchHeader, RecordsError};
 use oncelog_payload::json_line::{self, RecordTxn};
 use oncelog_payload::{
-    RecordDecoder, RecordSearch, RegistryClient, SchemaFramed, SearchFilter, SearchObstacle, SearchVerdict,
+    RecordSearch, RegistryClient, SchemaDecoder, SchemaFramed, SearchFilter, SearchObstacle, SearchVerdict,
     ShownRecord, ValueMeaning,
 };
 use oncelog_tools::progress::ProgressLine;
@@ -184,7 +184,7 @@ impl Output {
     }
 
     fn print_now(&mut self, piece: &Piece, max_records: u64, printed: &mut Printed) -> Result<(), ConsumeStop> {
-        let mut decoder = RecordDecoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
+        let mut decoder = SchemaDecoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
         let mut end = piece.offsets.end;
         'batches: for batch in &piece.batches {
             let uncommitted = BatchHeader::read(batch).and_then(|header| piece.uncommitted.get(&header.base_offset));
@@ -257,7 +257,7 @@ impl Output {
         let start = self.text.len();
         let id = serde_json::Value::from(id.as_str());
         write!(self.text, r#"{{"number":{number},"id":{id},"ended_unix_ms":{ended_unix_ms},"records":["#)?;
-        let mut decoder = RecordDecoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
+        let mut decoder = SchemaDecoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
         for (part, batch) in batches {
             let contents = match BatchContents::of(batch, MAX_LINE_BYTES) {
                 Err(RecordsError::OverBudget) => return Ok(false),

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use oncelog_config::DecodedText;
-use oncelog_payload::json_record::JsonFields;
+use oncelog_payload::json_record::JsonRecordFields;
 
 use crate::table::warn;
 
@@ -26,7 +26,7 @@ pub(super) enum InputKind {
 
 pub(super) enum Item {
     Line(Vec<u8>),
-    Object(Box<JsonFields>),
+    Object(Box<JsonRecordFields>),
 }
 
 #[derive(Clone, Copy)]

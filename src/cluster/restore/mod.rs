@@ -42,7 +42,7 @@ pub use access::AccessChanges;
 pub use copy::restore_into;
 pub use losses::PartitionLoss;
 
-use oncelog_engine::log::loss::{EndCertainty, GapSize};
+use oncelog_engine::log::loss::{EndCertainty, RestoreGapSize};
 use oncelog_store::StoreError;
 use oncelog_store::log::repair::ChosenOutcome;
 
@@ -75,7 +75,7 @@ pub struct RestoreRequest {
     pub checkpoint_interval_ms: i64,
     /// For the repair of logs that have lost markers.
     pub chosen: &'static [ChosenOutcome],
-    pub gap_size: GapSize,
+    pub gap_size: RestoreGapSize,
     /// The topics that the operator names as changelogs of Kafka Streams.
     pub changelogs: &'static [String],
 }

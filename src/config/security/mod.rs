@@ -12,7 +12,7 @@ use super::{AdminAuth, ClientAuth, Config, ListenerConfig, Secret};
 
 pub(super) use ineffective::ineffective;
 pub(super) use resolve::{resolve, warnings};
-pub use stores::{KeyPairFiles, KeyStore, PemSource};
+pub use stores::{KeyPairFiles, KeyStore, SecretSource};
 
 /// The folder of the data directory that holds the development certificates.
 pub const CERTS_DIR: &str = "certs";

@@ -7,7 +7,7 @@ use crate::syntax::{self, Syntax};
 use crate::values::Values;
 use crate::{
     AdminAuth, ClientAuth, Config, ConfigError, ConsoleBind, Environment, KeyPairFiles, KeyStore, ListenerConfig,
-    Mechanism, OAuthConfig, PemSource, Secret, SecurityProtocol, TlsConfig, users,
+    Mechanism, OAuthConfig, Secret, SecretSource, SecurityProtocol, TlsConfig, users,
 };
 
 fn refuse<T>(why: impl Into<String>) -> Result<T, ConfigError> {
@@ -97,11 +97,13 @@ fn store(
 ) -> Result<Option<KeyStore>, ConfigError> {
     let password = |key: &str| match (values.get::<Option<String>>(key)?, values.get(&format!("{key}_file"))?) {
         (Some(_), Some(_)) => refuse(format!("{key} and {key}_file are both set: keep one of them")),
-        (text, file) => Ok(text.map(|text| PemSource::Text(Secret::new(text))).or(Option::map(file, PemSource::File))),
+        (text, file) => {
+            Ok(text.map(|text| SecretSource::Text(Secret::new(text))).or(Option::map(file, SecretSource::File)))
+        }
     };
     let password = password(&password_setting.replacen("tls", own, 1))?.or(password(password_setting)?);
     Ok(values.get::<Option<String>>(key)?.map(|value| KeyStore {
-        source: PemSource::of(&value),
+        source: SecretSource::of(&value),
         password,
         password_setting,
     }))

@@ -7,7 +7,7 @@ use crate::Secret;
 
 /// Where a certificate, a key or a password is.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum PemSource {
+pub enum SecretSource {
     File(PathBuf),
     /// The setting has the content itself.
     Text(Secret),
@@ -16,9 +16,9 @@ pub enum PemSource {
 /// Certificates or a key, as PEM or PKCS#12.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyStore {
-    pub source: PemSource,
+    pub source: SecretSource,
     /// It is read only if the store is encrypted.
-    pub password: Option<PemSource>,
+    pub password: Option<SecretSource>,
     /// Where a user gives the password, for messages.
     pub password_setting: &'static str,
 }
@@ -31,14 +31,14 @@ pub struct KeyPairFiles {
     pub key: KeyStore,
 }
 
-impl PemSource {
+impl SecretSource {
     /// Takes the value of a setting for a file, which may also be PEM text.
     pub(crate) fn of(value: &str) -> Self {
         if value.contains("-----BEGIN") { Self::Text(Secret::new(value)) } else { Self::File(value.into()) }
     }
 }
 
-impl fmt::Display for PemSource {
+impl fmt::Display for SecretSource {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(path) => path.display().fmt(out),
@@ -52,7 +52,7 @@ impl KeyStore {
     pub fn file(path: &Path) -> Self {
         let password_setting =
             "a conversion with `openssl pkcs12 -nokeys -out ca.pem`, because this setting takes none";
-        Self { source: PemSource::File(path.to_owned()), password: None, password_setting }
+        Self { source: SecretSource::File(path.to_owned()), password: None, password_setting }
     }
 }
 

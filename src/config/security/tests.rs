@@ -157,7 +157,7 @@ fn kafkas_variables_count_where_a_listener_is_secure() {
     let TlsConfig { own, client_cas, client_auth, .. } = listener.tls.unwrap();
     assert_eq!(
         (own.key.source, client_cas.unwrap().source, client_auth),
-        (PemSource::File("both.pem".into()), PemSource::File("ca.pem".into()), ClientAuth::Required)
+        (SecretSource::File("both.pem".into()), SecretSource::File("ca.pem".into()), ClientAuth::Required)
     );
     assert_eq!(listener.mechanisms, [Mechanism::ScramSha512]);
 }

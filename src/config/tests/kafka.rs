@@ -51,8 +51,8 @@ fn a_listener_has_properties_of_its_own() {
     assert_eq!([1, 2].map(|port| at(port).max_connections_per_second), [None, Some(7)]);
     let (tls, oauth) = (at(2).tls.unwrap(), at(2).oauth.unwrap());
     assert_eq!((at(2).max_connections, at(2).max_reauth_ms, oauth.issuer.as_deref()), (None, Some(9000), Some("idp")));
-    assert_eq!((tls.own.key.source, tls.versions), (PemSource::File("out.p12".into()), vec!["TLSv1.3".to_owned()]));
-    assert_eq!(tls.own.key.password, Some(PemSource::Text(Secret::new("secret"))));
+    assert_eq!((tls.own.key.source, tls.versions), (SecretSource::File("out.p12".into()), vec!["TLSv1.3".to_owned()]));
+    assert_eq!(tls.own.key.password, Some(SecretSource::Text(Secret::new("secret"))));
 }
 
 #[test]

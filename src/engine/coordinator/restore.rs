@@ -20,7 +20,7 @@ const LAST_ID_BY_CLOCK: i64 = 1 << 62;
 
 /// A transactional id that has lost its producer to a restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReplacedProducer {
+pub struct IdFencedByRestore {
     pub old: Producer,
     pub new: Producer,
     /// The transaction that was open.
@@ -65,12 +65,12 @@ impl CoordinatorState {
 
     /// Aborts the id's open transaction, and gives the id a producer id that no client has. A higher epoch would not do,
     /// because a living client may hold any later one. A decision that is stored already keeps its markers.
-    pub fn replace_producer(&mut self, id: &TransactionalId, now: Now) -> Result<ReplacedProducer, Refusal> {
+    pub fn replace_producer(&mut self, id: &TransactionalId, now: Now) -> Result<IdFencedByRestore, Refusal> {
         let txn = self.txn(id)?.clone();
         let old = txn.producer;
         let aborted = txn.ongoing().cloned();
         if is_in(Bug::RestoreKeepsProducers) {
-            return Ok(ReplacedProducer { old, new: old, aborted: None });
+            return Ok(IdFencedByRestore { old, new: old, aborted: None });
         }
         if let Some(ongoing) = &aborted {
             // The old producer id begins no further transaction, so its markers need no end.
@@ -98,7 +98,7 @@ impl CoordinatorState {
         };
         self.put_txn(id, next);
         self.record_fenced(id);
-        Ok(ReplacedProducer { old, new, aborted })
+        Ok(IdFencedByRestore { old, new, aborted })
     }
 
     /// Returns the topics that the topologies of streams groups have as changelogs.

@@ -55,7 +55,7 @@ pub enum EndCertainty {
 
 /// The operator's choice.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum GapSize {
+pub enum RestoreGapSize {
     #[default]
     Automatic,
     /// There is no gap, and the lost offsets are used again.
@@ -73,7 +73,7 @@ pub struct LossNote {
     pub since_wall_ms: Option<i64>,
     /// Partitions from this id on were created after the restore. The first startup sets it.
     pub parts_end: Option<i64>,
-    pub size: GapSize,
+    pub size: RestoreGapSize,
     /// The topics that the operator has named as changelogs.
     pub changelogs: SortedSet<String>,
     /// By the name of the partition's directory.
@@ -89,7 +89,7 @@ impl LossNote {
             number: now_wall_ms.max(0),
             since_wall_ms: None,
             parts_end: None,
-            size: GapSize::Automatic,
+            size: RestoreGapSize::Automatic,
             changelogs: SortedSet::new(),
             ends: SortedMap::new(),
             other_ends: LostEnd::UNKNOWN,
@@ -123,7 +123,7 @@ impl LossNote {
     /// Adds the loss of an earlier restore whose gaps no broker has made. The ends are not certain then.
     pub fn take_over(&mut self, earlier: &Self) {
         self.since_wall_ms = self.since_wall_ms.into_iter().chain(earlier.since_wall_ms).min();
-        if let (GapSize::Automatic, GapSize::Offsets(_)) = (self.size, earlier.size) {
+        if let (RestoreGapSize::Automatic, RestoreGapSize::Offsets(_)) = (self.size, earlier.size) {
             self.size = earlier.size;
         }
         self.changelogs.extend(earlier.changelogs.iter().cloned());
@@ -154,9 +154,9 @@ impl LossNote {
 
     pub fn encode(&self) -> Vec<u8> {
         let size = match self.size {
-            GapSize::Automatic => -1,
-            GapSize::NoGap => 0,
-            GapSize::Offsets(offsets) => offsets,
+            RestoreGapSize::Automatic => -1,
+            RestoreGapSize::NoGap => 0,
+            RestoreGapSize::Offsets(offsets) => offsets,
         };
         let mut out = RowWriter::versioned(VERSION);
         out.i64(self.number).i64(self.since_wall_ms.unwrap_or(-1)).i64(self.parts_end.unwrap_or(-1)).i64(size);
@@ -183,9 +183,9 @@ impl LossNote {
         note.since_wall_ms = Some(reader.i64()?).filter(|wall_ms| *wall_ms >= 0);
         note.parts_end = Some(reader.i64()?).filter(|part| *part >= 0);
         note.size = match reader.i64()? {
-            ..0 => GapSize::Automatic,
-            0 => GapSize::NoGap,
-            offsets => GapSize::Offsets(offsets),
+            ..0 => RestoreGapSize::Automatic,
+            0 => RestoreGapSize::NoGap,
+            offsets => RestoreGapSize::Offsets(offsets),
         };
         for _ in 0..reader.count()? {
             note.changelogs.insert(reader.text()?.to_owned());
@@ -233,7 +233,7 @@ pub struct LogLoss {
     pub note: i64,
     changelog: Changelog,
     pub since_wall_ms: i64,
-    size: GapSize,
+    size: RestoreGapSize,
     end: LostEnd,
 }
 
@@ -292,9 +292,9 @@ impl LogLoss {
         let mut losses = Vec::new();
         for note in notes.iter().filter(|note| note.parts_end.is_none_or(|end| part.id.0 < end)) {
             let end = note.end_of(part.dir);
-            if note.size == GapSize::NoGap {
+            if note.size == RestoreGapSize::NoGap {
                 losses.clear();
-            } else if end != LostEnd::NOTHING_LOST || note.size != GapSize::Automatic {
+            } else if end != LostEnd::NOTHING_LOST || note.size != RestoreGapSize::Automatic {
                 let since_wall_ms = note.since_wall_ms.unwrap_or(0);
                 losses.push(Self { note: note.number, changelog, since_wall_ms, size: note.size, end });
             }
@@ -337,11 +337,11 @@ impl LogLoss {
         peak_rate: &dyn Fn() -> Result<i64, E>,
     ) -> Result<Option<Offset>, E> {
         let offsets = match (self.size, self.end) {
-            (GapSize::NoGap, _) => return Ok(None),
-            (GapSize::Offsets(offsets), _) => offsets,
-            (GapSize::Automatic, LostEnd::Certain(lost_end)) if lost_end <= end => return Ok(None),
-            (GapSize::Automatic, LostEnd::Certain(_)) => 0,
-            (GapSize::Automatic, LostEnd::AtLeast(_)) => {
+            (RestoreGapSize::NoGap, _) => return Ok(None),
+            (RestoreGapSize::Offsets(offsets), _) => offsets,
+            (RestoreGapSize::Automatic, LostEnd::Certain(lost_end)) if lost_end <= end => return Ok(None),
+            (RestoreGapSize::Automatic, LostEnd::Certain(_)) => 0,
+            (RestoreGapSize::Automatic, LostEnd::AtLeast(_)) => {
                 let rate = match kind {
                     GapKind::Open | GapKind::Hidden => peak_rate()?.saturating_mul(RATE_FACTOR).saturating_add(1),
                     GapKind::Refusing => ANY_RATE,

@@ -18,7 +18,7 @@ use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::{BatchHeader, RecordsError};
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap};
 use oncelog_payload::json_line::{RecordTxn, RecordTxnState};
-use oncelog_payload::{RecordDecoder, RecordSearch, SearchObstacle, SearchVerdict, csv, json_line};
+use oncelog_payload::{RecordSearch, SchemaDecoder, SearchObstacle, SearchVerdict, csv, json_line};
 use oncelog_runtime::owners::partition::readable::ReadableLog;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
 use oncelog_runtime::reading::transactions::OpenTxns;
@@ -241,7 +241,7 @@ impl Export {
     /// Writes the next batches, and returns how long it has worked. This function blocks.
     fn slice(&mut self, log: &ReadableLog, left: &mut Left) -> Result<Duration, ApiError> {
         let console = Arc::clone(&self.console);
-        let mut decoder = RecordDecoder::new(console.registry.as_ref(), REGISTRY_PATIENCE);
+        let mut decoder = SchemaDecoder::new(console.registry.as_ref(), REGISTRY_PATIENCE);
         self.began = Instant::now();
         self.waited = Duration::ZERO;
         left.offsets.start = left.offsets.start.max(whole_bounds(&log.published)?.log_start);
@@ -255,7 +255,7 @@ impl Export {
         Ok(self.worked(&decoder))
     }
 
-    fn worked(&self, decoder: &RecordDecoder) -> Duration {
+    fn worked(&self, decoder: &SchemaDecoder) -> Duration {
         self.began.elapsed().saturating_sub(self.waited + decoder.waited())
     }
 
@@ -263,7 +263,7 @@ impl Export {
         &mut self,
         log: &ReadableLog,
         left: &mut Left,
-        decoder: &mut RecordDecoder,
+        decoder: &mut SchemaDecoder,
     ) -> Result<(), ApiError> {
         let broker = Arc::clone(&self.console.broker);
         let max_bytes = self.console.scans.max_decompressed_bytes;
@@ -304,7 +304,7 @@ impl Export {
         batch: &BatchContents<'_>,
         transaction: Option<RecordTxn>,
         left: &mut Left,
-        decoder: &mut RecordDecoder,
+        decoder: &mut SchemaDecoder,
     ) -> Result<(), ApiError> {
         let state = transaction.map_or(RecordTxnState::Committed, |transaction| transaction.state);
         for record in batch.records() {
@@ -340,7 +340,7 @@ impl Export {
     }
 
     /// Ending the slice instead would mean decompressing the batch again.
-    fn pause_within_batch(&mut self, decoder: &RecordDecoder) -> Result<(), ApiError> {
+    fn pause_within_batch(&mut self, decoder: &SchemaDecoder) -> Result<(), ApiError> {
         let worked = self.worked(decoder);
         if worked >= SLICE {
             let closed = async { timeout(worked * PAUSE_FACTOR, self.pieces.closed()).await.is_ok() };

@@ -15,7 +15,7 @@ use oncelog_engine::batch::RecordsError;
 use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, PartitionId, Refusal};
-use oncelog_payload::RecordDecoder;
+use oncelog_payload::SchemaDecoder;
 use oncelog_runtime::owners::partition::published::{Availability, PartitionView};
 use oncelog_runtime::owners::partition::readable::ReadableLog;
 
@@ -316,7 +316,7 @@ impl Console {
         let open = join_all(cursors.iter().map(|cursor| outcomes::open_in(&self.broker, &cursor.log))).await;
         let open = open.into_iter().collect::<Result<Vec<_>, _>>()?;
         let _permit = self.scans.permit().await?;
-        let mut decoder = RecordDecoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
+        let mut decoder = SchemaDecoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
         let reading = self.blocking(move |Self { broker, scans, .. }| {
             let began = Instant::now();
             let scan =

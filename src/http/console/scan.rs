@@ -15,7 +15,7 @@ use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::partition::AbortedTxn;
 use oncelog_engine::{Offset, Refusal};
-use oncelog_payload::{RecordDecoder, RecordSearch, SearchObstacle, SearchVerdict};
+use oncelog_payload::{RecordSearch, SchemaDecoder, SearchObstacle, SearchVerdict};
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::owners::partition::readable::ReadableLog;
 
@@ -154,7 +154,7 @@ pub(super) struct Scan<'a> {
     direction: Direction,
     options: &'a Rows,
     search: RecordSearch,
-    decoder: &'a mut RecordDecoder,
+    decoder: &'a mut SchemaDecoder,
     /// When the scan must end, not counting the waits for a schema registry.
     deadline: Instant,
     max_decompressed_bytes: usize,
@@ -182,7 +182,7 @@ impl<'a> Scan<'a> {
         direction: Direction,
         options: &'a Rows,
         max_decompressed_bytes: usize,
-        decoder: &'a mut RecordDecoder,
+        decoder: &'a mut SchemaDecoder,
         deadline: Instant,
     ) -> Self {
         let search = RecordSearch::new(&options.filter);

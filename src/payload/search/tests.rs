@@ -9,7 +9,7 @@ use oncelog_engine::batch::contents::BatchContents;
 use super::SearchObstacle::{Encrypted, IdInHeader, Undecoded, Unparsed};
 use super::SearchVerdict::{Match, Miss, Unsearched};
 use super::*;
-use crate::RecordDecoder;
+use crate::SchemaDecoder;
 
 fn judge(filter: &SearchFilter, key: Option<&[u8]>, value: &[u8]) -> SearchVerdict {
     judge_record(
@@ -26,7 +26,7 @@ fn judge_record(filter: &SearchFilter, record: RecordToWrite, meaning: Option<Va
         .unwrap();
     let contents = BatchContents::of(&batch, usize::MAX).unwrap();
     let record = contents.records().next().unwrap().unwrap();
-    let mut shown = RecordDecoder::new(None, std::time::Duration::ZERO).show("t", &record);
+    let mut shown = SchemaDecoder::new(None, std::time::Duration::ZERO).show("t", &record);
     shown.value = meaning.map(|meaning| SchemaFramed { schema_id: 1, meaning }).or(shown.value);
     RecordSearch::new(filter).judge(&shown)
 }

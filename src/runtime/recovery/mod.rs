@@ -27,7 +27,7 @@ use crate::messages::PartitionMessage;
 use crate::owners::partition::lifecycle::{MarkerWrite, marker_write, orphan_marker};
 use crate::owners::partition::load::PartitionSource;
 use crate::owners::partition::published::{Availability, OldestOpen, PartitionView, SharedPartition};
-use crate::owners::partition::turn::StartupPhase;
+use crate::owners::partition::turn::BrokerPhase;
 use crate::owners::partition::{PartitionOwner, PartitionSettings};
 use crate::recovery::losses::GapOrders;
 use crate::recovery::restored::{StoreRows, commit, fence_clients};
@@ -337,7 +337,7 @@ impl PartitionRecovery<'_> {
         self.coordinator.markers_without_end().for_each(|(part, _)| drop(grants.remove(&part)));
         for (part, grants) in grants {
             if let Some(opened) = opened.get_mut(&part) {
-                opened.owner.turn_to_disk(grants, StartupPhase::Startup, self.now)?;
+                opened.owner.turn_to_disk(grants, BrokerPhase::Startup, self.now)?;
                 // Publish again, because the grant carries the transaction's start time.
                 opened.owner.publish();
             }
@@ -379,7 +379,7 @@ impl RecoveredPartitions {
         if opened.backlog.is_empty() {
             let turn = opened.owner.turn_to_disk(
                 vec![PartitionMessage::WriteMarkers(vec![(decision_id, request)])],
-                StartupPhase::Startup,
+                BrokerPhase::Startup,
                 now,
             )?;
             match (turn.damaged, marker_write(&turn.at_once)) {

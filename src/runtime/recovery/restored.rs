@@ -3,7 +3,7 @@
 //! The mark stays until recovery has finished, so an interrupted startup fences again. No client is served in between.
 
 use oncelog_engine::coordinator::CoordinatorState;
-use oncelog_engine::coordinator::restore::ReplacedProducer;
+use oncelog_engine::coordinator::restore::IdFencedByRestore;
 use oncelog_engine::coordinator::rows::ChangedRows;
 use oncelog_engine::{GroupId, Now, TransactionalId};
 use oncelog_metrics::FencingReason;
@@ -36,7 +36,7 @@ pub(crate) fn fence_clients(
     let mut aborts = Vec::new();
     for id in &ids {
         let old_client = state.client_of(id).cloned();
-        let ReplacedProducer { old, new, aborted } = state.replace_producer(id, now).map_err(|refusal| {
+        let IdFencedByRestore { old, new, aborted } = state.replace_producer(id, now).map_err(|refusal| {
             StoreError::Broken(format!("the transactional id {id} cannot be fenced after the restore: {refusal}"))
         })?;
         if aborted.is_some() {

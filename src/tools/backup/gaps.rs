@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use oncelog_clock::Clock;
-use oncelog_engine::log::loss::{EndCertainty, GapSize, LossNote};
+use oncelog_engine::log::loss::{EndCertainty, LossNote, RestoreGapSize};
 
 use super::lost_ends::topics_in;
 
@@ -15,11 +15,11 @@ pub struct GapOptions {
 }
 
 impl GapOptions {
-    pub fn size(&self) -> GapSize {
+    pub fn size(&self) -> RestoreGapSize {
         match self.gap {
-            None => GapSize::Automatic,
-            Some(0) => GapSize::NoGap,
-            Some(offsets) => GapSize::Offsets(offsets),
+            None => RestoreGapSize::Automatic,
+            Some(0) => RestoreGapSize::NoGap,
+            Some(offsets) => RestoreGapSize::Offsets(offsets),
         }
     }
 
@@ -39,22 +39,22 @@ impl GapOptions {
     }
 }
 
-pub fn effect_on_offsets(size: GapSize, ends: EndCertainty) -> String {
+pub fn effect_on_offsets(size: RestoreGapSize, ends: EndCertainty) -> String {
     const CERTAIN: &str = "The end offsets before the restore are known, and new records continue after them.";
     let gaps = match (size, ends) {
-        (GapSize::NoGap, _) => {
+        (RestoreGapSize::NoGap, _) => {
             return "The lost offsets are used again, as --gap 0 asks. Delete the local state of all Kafka Streams \
                     applications, and reset every position that a reader keeps outside the broker."
                 .to_owned();
         }
-        (GapSize::Offsets(offsets), _) => {
+        (RestoreGapSize::Offsets(offsets), _) => {
             format!("New records follow a gap of {offsets} offsets, or the old end offset if that is known and higher.")
         }
-        (GapSize::Automatic, EndCertainty::Certain) => CERTAIN.to_owned(),
-        (GapSize::Automatic, EndCertainty::Partial) => {
+        (RestoreGapSize::Automatic, EndCertainty::Certain) => CERTAIN.to_owned(),
+        (RestoreGapSize::Automatic, EndCertainty::Partial) => {
             format!("{CERTAIN} An unknown end, as of a topic that had been deleted, gets an estimate.")
         }
-        (GapSize::Automatic, EndCertainty::Estimated) => {
+        (RestoreGapSize::Automatic, EndCertainty::Estimated) => {
             "New records follow a gap of unused offsets. Its size is an estimate, and --gap sets another.".to_owned()
         }
     };

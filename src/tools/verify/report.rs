@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use oncelog_clock::Clock;
-use oncelog_engine::log::loss::{EndCertainty, GapSize};
+use oncelog_engine::log::loss::{EndCertainty, RestoreGapSize};
 use oncelog_store::log::{FileFinding, FindingKind};
 
 use crate::backup::{declared, effect_on_clients, effect_on_offsets};
@@ -95,7 +95,7 @@ impl Report {
             text.push_str(effect_on_clients(declared(!self.restored)));
             text.push('\n');
             if self.restored {
-                text.push_str(&format!("{}\n", effect_on_offsets(GapSize::Automatic, EndCertainty::Estimated)));
+                text.push_str(&format!("{}\n", effect_on_offsets(RestoreGapSize::Automatic, EndCertainty::Estimated)));
             }
         }
         text

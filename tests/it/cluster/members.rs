@@ -20,7 +20,7 @@ use kafka_protocol::messages::{
     ApiVersionsRequest, CreateTopicsRequest, DescribeClusterRequest, FetchRequest, FindCoordinatorRequest,
     ListGroupsRequest, MetadataRequest, MetadataResponse, ShareFetchRequest, share_fetch_request,
 };
-use oncelog_auth::tls::MemberKey;
+use oncelog_auth::tls::TunnelKeyPair;
 use oncelog_auth::{plain, scram};
 use oncelog_clock::Clock;
 use oncelog_cluster::memory::{JournalFault, MemJournal};
@@ -444,7 +444,7 @@ fn a_follower_that_is_cut_off_logs_nobody_in_once_a_change_is_answered() {
 fn only_a_member_can_use_the_tunnel() {
     let leader = leader(|_| {});
     let MemberContact { tunnel, certificate, .. } = contact(&leader);
-    let (at, stranger) = ((tunnel.host.as_str(), tunnel.port), MemberKey::generate().unwrap());
+    let (at, stranger) = ((tunnel.host.as_str(), tunnel.port), TunnelKeyPair::generate().unwrap());
     let mut plain = oncelog_test_support::child::connect(at).unwrap();
     plain.write_all(&leader.connect().framed(11, &fetch_request("t", 0, 0, ReadCommitted))).unwrap();
     // At most a TLS alert comes back.

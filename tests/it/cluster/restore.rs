@@ -34,7 +34,7 @@ pub(crate) const PLAIN: RestoreRequest = RestoreRequest {
     lease_ms: 0,
     checkpoint_interval_ms: 0,
     chosen: &[],
-    gap_size: oncelog_engine::log::loss::GapSize::Automatic,
+    gap_size: oncelog_engine::log::loss::RestoreGapSize::Automatic,
     changelogs: &[],
 };
 pub(crate) const FORCED: RestoreRequest = RestoreRequest { skips_leader_check: true, accepts_loss: true, ..PLAIN };

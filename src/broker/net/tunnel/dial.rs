@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use oncelog_auth::tls::{ClientStream, MemberKey};
+use oncelog_auth::tls::{ClientStream, TunnelKeyPair};
 use oncelog_runtime::cluster::{ClusterMembership, CurrentLeader, HOLD_MS, KnownMembers, MemberContact};
 
 use super::{ACCEPTED, SHARED_OUTAGE, TunnelHello};
@@ -20,7 +20,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 const PROBE_PAUSE: Duration = Duration::from_secs(2);
 
 pub struct TunnelDialer {
-    pub key: MemberKey,
+    pub key: TunnelKeyPair,
     pub membership: Arc<ClusterMembership>,
 }
 

@@ -6,7 +6,7 @@ use crate::log::restore_gaps::RestoreGap;
 
 const HOUR_MS: i64 = 3_600_000;
 
-fn note(number: i64, size: GapSize, end: LostEnd) -> LossNote {
+fn note(number: i64, size: RestoreGapSize, end: LostEnd) -> LossNote {
     let ends = SortedMap::from([("t-0".to_owned(), end)]);
     LossNote { since_wall_ms: Some(number), size, ends, ..LossNote::unknown(number) }
 }
@@ -31,7 +31,7 @@ fn marker(notes: &[LossNote], topic: &str, rate: i64, now_ms: i64) -> Option<Off
 
 #[test]
 fn a_gap_is_as_wide_as_the_loss_requires() {
-    use GapSize::{Automatic, NoGap, Offsets};
+    use RestoreGapSize::{Automatic, NoGap, Offsets};
     for (size, end, topic, rate, expected) in [
         (Automatic, Certain(100), "t", 5, None),
         (Automatic, Certain(90), "t-changelog", 5, None),
@@ -54,7 +54,7 @@ fn a_gap_is_as_wide_as_the_loss_requires() {
 
 #[test]
 fn a_second_restore_from_one_backup_passes_what_the_first_has_used() {
-    let notes = [note(0, GapSize::Automatic, LostEnd::UNKNOWN)];
+    let notes = [note(0, RestoreGapSize::Automatic, LostEnd::UNKNOWN)];
     for (topic, rate, written_per_second) in
         [("t", 0, 1), ("t", 3, 30), ("t", 9_000, 90_000), ("t-changelog", 0, 1 << 20)]
     {
@@ -66,13 +66,13 @@ fn a_second_restore_from_one_backup_passes_what_the_first_has_used() {
 
 #[test]
 fn notes_without_a_startup_between_them_give_one_gap() {
-    let automatic = |number, end| note(number, GapSize::Automatic, end);
+    let automatic = |number, end| note(number, RestoreGapSize::Automatic, end);
     for (notes, expected) in [
         ([automatic(0, Certain(150)), automatic(1, Certain(120))], Some(151)),
         ([automatic(0, Certain(150)), automatic(1, LostEnd::NOTHING_LOST)], Some(151)),
         ([automatic(0, AtLeast(0)), automatic(HOUR_MS, Certain(120))], Some(100 + 1_000 + 3_601)),
-        ([automatic(0, AtLeast(150)), note(1, GapSize::Offsets(9), AtLeast(0))], Some(151)),
-        ([automatic(0, Certain(150)), note(1, GapSize::NoGap, AtLeast(0))], None),
+        ([automatic(0, AtLeast(150)), note(1, RestoreGapSize::Offsets(9), AtLeast(0))], Some(151)),
+        ([automatic(0, Certain(150)), note(1, RestoreGapSize::NoGap, AtLeast(0))], None),
     ] {
         assert_eq!(marker(&notes, "t", 0, HOUR_MS), expected, "{notes:?}");
     }
@@ -80,7 +80,7 @@ fn notes_without_a_startup_between_them_give_one_gap() {
 
 #[test]
 fn a_note_gives_no_second_gap_and_none_to_a_later_partition() {
-    let notes = [1, 2].map(|number| note(number, GapSize::Automatic, AtLeast(0)));
+    let notes = [1, 2].map(|number| note(number, RestoreGapSize::Automatic, AtLeast(0)));
     let losses = LogLoss::of(&notes, part("t"));
     for (covered, expected) in [(0, Some(1)), (1, Some(2)), (2, None)] {
         let gaps = RestoreGaps::of(vec![RestoreGap { start: 1, marker: 2, note: covered, kind: GapKind::Open }]);
@@ -124,7 +124,7 @@ fn a_transactional_id_of_kafka_streams_names_its_application() {
 #[test]
 fn a_note_is_read_back_unless_a_bit_has_flipped() {
     let changelogs = SortedSet::from(["named".to_owned()]);
-    for size in [GapSize::Automatic, GapSize::NoGap, GapSize::Offsets(7)] {
+    for size in [RestoreGapSize::Automatic, RestoreGapSize::NoGap, RestoreGapSize::Offsets(7)] {
         let note = LossNote { parts_end: Some(3), changelogs: changelogs.clone(), ..note(9, size, Certain(4)) };
         let mut bytes = note.encode();
         assert_eq!(LossNote::decode(&bytes), Some(note));

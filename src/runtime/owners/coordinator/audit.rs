@@ -5,7 +5,7 @@ use std::sync::Arc;
 use oncelog_engine::{GroupId, Now, Offset, PartitionId, ReplyTo, SortedMap};
 
 use super::{AfterCommit, Coordinator, Effects};
-use crate::audit::{AuditLines, ChangeAuthor, CommitterKind, MovedOffset, moved_offsets};
+use crate::audit::{AuditLines, ChangeAuthor, CommitterConsumes, MovedOffset, moved_offsets};
 use crate::messages::{Command, ShareCommand};
 
 impl Effects {
@@ -54,7 +54,8 @@ impl Coordinator {
         effects.author = None;
         if let Some((group, before)) = offsets {
             let moved = self.moved_since(group, before);
-            let is_notable = |moved: &MovedOffset| author.consuming != CommitterKind::Yes || moved.after < moved.before;
+            let is_notable =
+                |moved: &MovedOffset| author.consuming != CommitterConsumes::Yes || moved.after < moved.before;
             if moved.iter().any(is_notable) {
                 let moved = moved_offsets(self.state.catalog(), &moved);
                 effects.audit(|| Some(format!("offsets changed: group {:?}, {moved}", group.as_str())));

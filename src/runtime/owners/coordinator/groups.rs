@@ -13,7 +13,7 @@ use oncelog_engine::probe::{ProbeObservation, SentOffset};
 use oncelog_engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
 
 use super::{AfterCommit, Coordinator, Effects, ROWS_PER_TURN};
-use crate::audit::CommitterKind;
+use crate::audit::CommitterConsumes;
 use crate::audit::moved_offsets;
 use crate::events::Event;
 use crate::messages::{CommitOffsets, Outgoing, Reply};
@@ -63,7 +63,7 @@ impl Coordinator {
         let before = self.state.offsets_before(group, &mut offsets.iter().map(|(part, _)| *part));
         let overtaken = self.state.commit_offsets(group, claim, offsets, *retention_ms, now)?;
         let is_consumer = claim.has_generation()
-            || effects.author.as_ref().is_some_and(|author| author.consuming != CommitterKind::No);
+            || effects.author.as_ref().is_some_and(|author| author.consuming != CommitterConsumes::No);
         self.record_moves(before, if is_consumer { MoveCause::Commit } else { MoveCause::Reset }, now, effects);
         if let Some(sent) = probed
             && claim.has_generation()

@@ -16,7 +16,7 @@ use oncelog_store::log::repair::repair_advice;
 use super::load::{PartitionSource, read_again, salvage};
 use super::ownerless::{reply_damaged, reply_gone, reply_unopened};
 use super::published::{Availability, PartitionView, SharedPartition};
-use super::turn::StartupPhase;
+use super::turn::BrokerPhase;
 use super::{PartitionOwner, PartitionSettings, PartitionTurn};
 use crate::events::Event;
 use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, SealReport};
@@ -388,7 +388,7 @@ impl PartitionLifecycle {
             };
             let mut turn = owner.turn_to_disk(
                 vec![PartitionMessage::WriteMarkers(self.backlog.clone())],
-                StartupPhase::Serving,
+                BrokerPhase::Serving,
                 now,
             )?;
             match turn.damaged {

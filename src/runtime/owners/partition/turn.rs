@@ -89,7 +89,7 @@ enum Until {
 
 /// Whether clients can see what a turn publishes. A cluster's startup confirms once, before it serves any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StartupPhase {
+pub enum BrokerPhase {
     Startup,
     Serving,
 }
@@ -150,7 +150,7 @@ impl PartitionOwner {
     pub(crate) fn turn_to_disk(
         &mut self,
         messages: Vec<PartitionMessage>,
-        phase: StartupPhase,
+        phase: BrokerPhase,
         now: Now,
     ) -> Result<PartitionTurn, StoreError> {
         let mut turn = self.turn(messages, now)?;
@@ -159,7 +159,7 @@ impl PartitionOwner {
         // The journal does not know a log that has not been served yet, so recovery will not truncate these markers.
         if let Some(flush) = turn.sync.take() {
             flush.job.run()?;
-            if phase == StartupPhase::Serving {
+            if phase == BrokerPhase::Serving {
                 self.settings.commits.confirm_sent()?;
             }
             publish_flushed(&self.shared, flush.view, &mut turn.at_once);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use oncelog_clock::Clock;
 use oncelog_cluster::RestoreRequest;
 use oncelog_config::DatabaseReplication;
-use oncelog_engine::log::loss::{EndCertainty, GapSize};
+use oncelog_engine::log::loss::{EndCertainty, RestoreGapSize};
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_test_support::child::eventually;
 use oncelog_test_support::error_codes::OFFSET_OUT_OF_RANGE;
@@ -584,7 +584,7 @@ fn a_clusters_gaps_are_certain_if_its_journal_is_whole() {
     let original = broker.back_ends.clone();
     let promoted = fork(&original);
     promoted.journal.fail_over(0);
-    let sized = RestoreRequest { gap_size: GapSize::Offsets(70), ..earlier };
+    let sized = RestoreRequest { gap_size: RestoreGapSize::Offsets(70), ..earlier };
     for (what, back_ends, requests, certainty, ends) in [
         ("the latest state", fork(&original), &[FORCED][..], EndCertainty::Certain, Some([15, 10])),
         ("an earlier time", fork(&original), &[earlier], EndCertainty::Certain, Some([17, 10])),

@@ -39,7 +39,7 @@ const PLAIN: RestoreRequest = RestoreRequest {
     lease_ms: 0,
     checkpoint_interval_ms: 0,
     chosen: &[],
-    gap_size: oncelog_engine::log::loss::GapSize::Automatic,
+    gap_size: oncelog_engine::log::loss::RestoreGapSize::Automatic,
     changelogs: &[],
 };
 const FORCED: RestoreRequest = RestoreRequest { skips_leader_check: true, accepts_loss: true, ..PLAIN };

@@ -12,7 +12,7 @@ use oncelog_cluster::{
 };
 use oncelog_config::{Config, DatabaseReplication};
 use oncelog_engine::Now;
-use oncelog_engine::log::loss::GapSize;
+use oncelog_engine::log::loss::RestoreGapSize;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{BucketHeartbeat, CandidacyStep, LeaderCandidate, Leadership};
 use oncelog_runtime::harness::Harness;
@@ -258,7 +258,7 @@ impl Setback<'_> {
             self.cluster.journal.go_back_to(&copy.journal);
         }
         let followers = std::mem::take(&mut self.cluster.followers);
-        let mut gap_size = GapSize::Automatic;
+        let mut gap_size = RestoreGapSize::Automatic;
         match self.cluster.dice.roll(3) {
             0 if database.is_none_or(|copy| copy.is_repaired_by(&leader.writer)) => leader.try_checkpoint(),
             1 => {
@@ -271,7 +271,7 @@ impl Setback<'_> {
                     let lacks_leader =
                         database.is_some_and(|copy| copy.writer != leader.writer.replicated_state().writer_id());
                     if lacks_leader && self.leader_after_vacancy == Some(writer.replicated_state().writer_id()) {
-                        gap_size = GapSize::Offsets(ADVISED_GAP);
+                        gap_size = RestoreGapSize::Offsets(ADVISED_GAP);
                     }
                     self.sign(&writer);
                     leader = self.cluster.won(writer, process);
@@ -312,7 +312,7 @@ impl Setback<'_> {
     }
 
     /// It needs `force` to skip the watch for a leader, but takes the whole state that is offered.
-    fn restore_as_advised(&mut self, gap_size: GapSize) -> Result<RestoreResult, StoreError> {
+    fn restore_as_advised(&mut self, gap_size: RestoreGapSize) -> Result<RestoreResult, StoreError> {
         let mut request =
             RestoreRequest { skips_leader_check: true, accepts_loss: true, gap_size, ..RestoreRequest::default() };
         self.cluster.journal.clear_faults();
