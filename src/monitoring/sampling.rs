@@ -78,11 +78,13 @@ impl Sampler {
     }
 
     async fn refresh(&self, asked: Instant) {
+        let was_on_timer = self.is_on_timer();
+        // This comes first, because a scraper may give up before the wait ends. A quick sample undoes it.
+        self.progress.send_modify(|progress| progress.on_timer_until = Some(asked + TIMER_LASTS));
         self.wanted.notify_one();
-        let mut progress = self.progress.subscribe();
-        let done = timeout_at(asked + PATIENCE, progress.wait_for(|progress| progress.attempted >= Some(asked)));
-        if self.is_on_timer() || done.await.is_err() {
-            self.progress.send_modify(|progress| progress.on_timer_until = Some(asked + TIMER_LASTS));
+        if !was_on_timer {
+            let mut progress = self.progress.subscribe();
+            drop(timeout_at(asked + PATIENCE, progress.wait_for(|progress| progress.attempted >= Some(asked))).await);
         }
     }
 }
@@ -141,5 +143,24 @@ impl BrokerMonitor {
             }
         };
         tokio::join!(of_partitions, of_coordinator, of_history);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_one_scrape_waits_for_a_slow_part_even_if_it_gives_up() {
+        let sampler = Sampler::default();
+        let waits = async || tokio::time::timeout(PATIENCE / 4, sampler.refresh(Instant::now())).await.is_err();
+        assert_eq!([waits().await, waits().await], [true, false]);
+        let slow = sampler.next().await;
+        sleep(PATIENCE).await;
+        sampler.attempted(slow);
+        // No scrape asks for this one, and it is quick.
+        sampler.attempted(sampler.next().await);
+        assert!(tokio::time::timeout(TIMER_LASTS, sampler.next()).await.is_err(), "an idle broker takes no samples");
+        assert!(waits().await);
     }
 }
