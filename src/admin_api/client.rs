@@ -15,7 +15,7 @@ use oncelog_config::{HostPort, Secret};
 
 use crate::{ErrorBody, OPERATOR_HEADER};
 
-/// The connect timeout and the minimum read timeout. A container's health check allows about this much in total.
+/// The shortest timeout for connecting and for a read. A container's health check allows about this much in total.
 const STEP_TIMEOUT: Duration = Duration::from_secs(2);
 /// The read timeout for requests that the broker can serve without waiting.
 pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -168,7 +168,7 @@ impl AdminPort {
 
     async fn send(&self, request: &AdminRequest<'_>, timeout: Duration) -> Result<AdminResponse, AdminError> {
         let config = self.tls.clone().map_or_else(tls::trusting_nobody, Ok).map_err(AdminError::Refused)?;
-        let client = web::builder(config).connect_timeout(STEP_TIMEOUT).read_timeout(timeout).build();
+        let client = web::builder(config).connect_timeout(timeout.min(RESPONSE_TIMEOUT)).read_timeout(timeout).build();
         let client = client.map_err(|error| self.explain(&error, timeout))?;
         let response = self.build(&client, request).send().await.map_err(|error| self.explain(&error, timeout))?;
         if response.version() != Version::HTTP_11 {
@@ -182,9 +182,10 @@ impl AdminPort {
 
     fn explain(&self, error: &reqwest::Error, timeout: Duration) -> AdminError {
         let address = &self.address;
-        let mut of_socket = causes(error).filter_map(|cause| cause.downcast_ref::<io::Error>()).peekable();
-        let has_socket_error = of_socket.peek().is_some();
-        if let Some(why) = of_socket.find_map(advice::on_error) {
+        let of_socket = || causes(error).filter_map(|cause| cause.downcast_ref::<io::Error>());
+        // While connecting, only a handshake reads.
+        let unanswered = of_socket().find(|cause| error.is_connect() && cause.kind() == io::ErrorKind::UnexpectedEof);
+        if let Some(why) = of_socket().find_map(advice::on_error).or_else(|| unanswered.map(advice::on_handshake)) {
             AdminError::Refused(format!("TLS with {address}: {why}"))
         } else if error.is_builder() {
             AdminError::Refused(format!("invalid request: {}", web::explain(error)))
@@ -193,7 +194,7 @@ impl AdminPort {
             AdminError::Unreachable(format!(
                 "{address} (admin.bind) accepted the connection and did not respond in {seconds} s"
             ))
-        } else if has_socket_error || error.is_connect() {
+        } else if of_socket().next().is_some() || error.is_connect() {
             self.unreachable(&web::explain(error))
         } else {
             self.wrong_service(if self.tls.is_none() { ", or the port wants TLS: give --tls or --ca-file" } else { "" })
