@@ -184,7 +184,7 @@ impl Metrics {
             ready: registrar.int_gauge("ready", "1 while the broker can serve all clients")?,
             sample_ages: registrar.gauges(
                 "sample_age_seconds",
-                "Age of the sample from which a part of the gauges is",
+                "Age of the sample from which a part of the gauges is taken",
                 "part",
             )?,
             started: registrar.gauge("start_time_seconds", STARTED)?,
