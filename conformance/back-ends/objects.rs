@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, S3KeySource};
+use oncelog_backends::bucket::{self, BucketSettings, S3KeySource, S3RequestOptions};
 use oncelog_cluster::backend::{BucketObjects, ListedObject};
 use tempfile::TempDir;
 
@@ -25,7 +25,7 @@ pub(crate) fn open(
     variables: &[(&str, &str)],
 ) -> Arc<dyn BucketObjects> {
     let env = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
-    let policy = BucketPolicy::NONE;
+    let policy = S3RequestOptions::NONE;
     bucket::open(&BucketSettings { url, endpoint, region: None, credentials, keys_file: None, policy, env: &env })
         .unwrap()
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, S3KeySource};
+use oncelog_backends::bucket::{self, BucketSettings, S3KeySource, S3RequestOptions};
 use oncelog_cluster::backend::BucketObjects;
 use oncelog_config::{BucketAddressing, BucketDeletes, BucketEncryption};
 use parking_lot::Mutex;
@@ -31,7 +31,7 @@ pub(crate) fn all() {
 
 fn open(
     endpoint: &str,
-    policy: BucketPolicy<'_>,
+    policy: S3RequestOptions<'_>,
     variables: &[(&str, &str)],
 ) -> Result<Arc<dyn BucketObjects>, String> {
     let env = &|name: &str| KEYS.iter().chain(variables).find(|it| it.0 == name).map(|it| it.1.to_owned());
@@ -46,15 +46,15 @@ fn refusal(status: &str, code: &str, message: &str) -> String {
 fn headers() {
     let folder = TempDir::new().unwrap();
     let key_file = write_file(folder.path(), "key", "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=\n");
-    let none = BucketPolicy::NONE;
+    let none = S3RequestOptions::NONE;
     for (policy, header) in [
-        (BucketPolicy { encryption: BucketEncryption::S3, ..none }, "x-amz-server-side-encryption: AES256"),
-        (BucketPolicy { encryption: BucketEncryption::Kms, ..none }, "x-amz-server-side-encryption: aws:kms\r"),
-        (BucketPolicy { encryption: BucketEncryption::Dsse, ..none }, "x-amz-server-side-encryption: aws:kms:dsse"),
-        (BucketPolicy { kms_key: Some("alias/own"), ..none }, "encryption-aws-kms-key-id: alias/own"),
-        (BucketPolicy { customer_key_file: Some(&key_file), ..none }, "encryption-customer-key: MDEyMzQ1"),
+        (S3RequestOptions { encryption: BucketEncryption::S3, ..none }, "x-amz-server-side-encryption: AES256"),
+        (S3RequestOptions { encryption: BucketEncryption::Kms, ..none }, "x-amz-server-side-encryption: aws:kms\r"),
+        (S3RequestOptions { encryption: BucketEncryption::Dsse, ..none }, "x-amz-server-side-encryption: aws:kms:dsse"),
+        (S3RequestOptions { kms_key: Some("alias/own"), ..none }, "encryption-aws-kms-key-id: alias/own"),
+        (S3RequestOptions { customer_key_file: Some(&key_file), ..none }, "encryption-customer-key: MDEyMzQ1"),
         (
-            BucketPolicy { has_checksums: true, ..none },
+            S3RequestOptions { has_checksums: true, ..none },
             "x-amz-checksum-sha256: LXEWQrcmsEQBYnyp+6wy9chTD7GQPMTbAiWHF5IaSIE=",
         ),
     ] {
@@ -68,9 +68,12 @@ fn headers() {
     }
     let short = write_file(folder.path(), "short", SECRET);
     let refused = |policy| open("http://127.0.0.1:1", policy, &[]).map(drop);
-    assert_says(refused(BucketPolicy { customer_key_file: Some(&short), ..none }), &["32 bytes"]);
-    assert_says(refused(BucketPolicy { kms_key: Some("k"), encryption: BucketEncryption::S3, ..none }), &["kms"]);
-    assert_says(refused(BucketPolicy { addressing: BucketAddressing::VirtualHost, ..none }), &["not an IP address"]);
+    assert_says(refused(S3RequestOptions { customer_key_file: Some(&short), ..none }), &["32 bytes"]);
+    assert_says(refused(S3RequestOptions { kms_key: Some("k"), encryption: BucketEncryption::S3, ..none }), &["kms"]);
+    assert_says(
+        refused(S3RequestOptions { addressing: BucketAddressing::VirtualHost, ..none }),
+        &["not an IP address"],
+    );
 }
 
 fn single_deletes() {
@@ -85,7 +88,8 @@ fn single_deletes() {
         None => refusal("400 Bad Request", "NotImplemented", "POST ?delete is not implemented"),
     });
     let names = ["id/1", "id/gone", "id/2"].map(str::to_owned);
-    let delete = |deletes| open(&endpoint, BucketPolicy { deletes, ..BucketPolicy::NONE }, &[]).unwrap().delete(&names);
+    let delete =
+        |deletes| open(&endpoint, S3RequestOptions { deletes, ..S3RequestOptions::NONE }, &[]).unwrap().delete(&names);
     assert_says(delete(BucketDeletes::Bulk), &["cluster.bucket_deletes", "NotImplemented"]);
     assert_eq!(delete(BucketDeletes::Single), Ok(()));
     deleted.lock().sort();
@@ -100,12 +104,12 @@ fn errors() {
         ("507 Full", "XMinioStorageFull", "Storage backend has reached its minimum free drive threshold"),
     ] {
         let endpoint = http(move |_| refusal(status, code, &format!("\n{message}.")));
-        let said = open(&endpoint, BucketPolicy::NONE, &[]).unwrap().put("id/1", Bytes::new()).unwrap_err().why;
+        let said = open(&endpoint, S3RequestOptions::NONE, &[]).unwrap().put("id/1", Bytes::new()).unwrap_err().why;
         assert!(said.ends_with(&format!("{code} \"{message}\" when asked to write objects")), "{said}");
         assert!(!said.contains("cluster."), "{said}");
     }
     let echo = http(|head| refusal("400 Bad Request", "InvalidArgument", &head.replace('&', " ")));
-    let bucket = open(&echo, BucketPolicy::NONE, &[("AWS_SESSION_TOKEN", SECRET)]).unwrap();
+    let bucket = open(&echo, S3RequestOptions::NONE, &[("AWS_SESSION_TOKEN", SECRET)]).unwrap();
     let said = bucket.put("id/1", Bytes::new()).unwrap_err().why;
     assert!(said.contains("[hidden]") && !said.contains("AKIAFIXED"), "{said}");
     crate::assert_no_secret(&said);
@@ -126,7 +130,7 @@ fn denied_reads() {
             Some(_) | None => refusal("403 Forbidden", "AccessDenied", ""),
         }
     });
-    let bucket = open(&endpoint, BucketPolicy::NONE, &[]).unwrap();
+    let bucket = open(&endpoint, S3RequestOptions::NONE, &[]).unwrap();
     assert_eq!(bucket.get("id/missing", None), Ok(None));
     for name in ["id/there", "id/later", "id/unlisted"] {
         assert_says(bucket.get(name, None), &["the permission to read"]);
@@ -153,15 +157,15 @@ fn proxy() {
             io::copy(&mut &near, &mut &far).map(drop)
         })
     });
-    let policy = BucketPolicy { addressing: BucketAddressing::VirtualHost, ..BucketPolicy::NONE };
+    let policy = S3RequestOptions { addressing: BucketAddressing::VirtualHost, ..S3RequestOptions::NONE };
     let url = format!("http://{proxy}");
     let variables = [("AWS_CA_BUNDLE", ca.to_str().unwrap()), ("HTTPS_PROXY", &url), ("NO_PROXY", "a,127.0.0.1")];
     assert_eq!(open("https://s3.invalid", policy, &variables).unwrap().list("id"), Ok(Vec::new()));
 
     let plain = http(|_| response("200 OK", NO_OBJECTS));
-    assert_eq!(open(&plain, BucketPolicy::NONE, &variables[..2]).unwrap().list("id"), Ok(Vec::new()));
+    assert_eq!(open(&plain, S3RequestOptions::NONE, &variables[..2]).unwrap().list("id"), Ok(Vec::new()));
     assert_says(
-        open("https://127.0.0.1:1", BucketPolicy::NONE, &variables).unwrap().list("id"),
+        open("https://127.0.0.1:1", S3RequestOptions::NONE, &variables).unwrap().list("id"),
         &["refuses", "HTTPS_PROXY"],
     );
     assert_eq!(*asked.lock(), ["CONNECT name.s3.invalid:443 HTTP/1.1"]);
@@ -170,7 +174,7 @@ fn proxy() {
 fn versions() {
     for (header, keeps) in [("", false), ("\r\nx-amz-version-id: null", false), ("\r\nx-amz-version-id: 3HL4k", true)] {
         let endpoint = http(move |_| response(&format!("200 OK{header}"), ""));
-        let bucket = open(&endpoint, BucketPolicy::NONE, &[]).unwrap();
+        let bucket = open(&endpoint, S3RequestOptions::NONE, &[]).unwrap();
         bucket.put("id/1", Bytes::new()).unwrap();
         assert_eq!(bucket.keeps_versions(), keeps, "{header}");
     }
@@ -204,7 +208,7 @@ fn key_files() {
         [("AWS_ACCESS_KEY_ID_FILE", &*id), ("AWS_SECRET_ACCESS_KEY_FILE", &secret), ("AWS_SESSION_TOKEN_FILE", &token)];
     let profile = [("AWS_SHARED_CREDENTIALS_FILE", &*shared), ("AWS_PROFILE", "broker")];
     let own = folder.path().join("own");
-    let (credentials, policy) = (S3KeySource::Keys, BucketPolicy::NONE);
+    let (credentials, policy) = (S3KeySource::Keys, S3RequestOptions::NONE);
     let by_setting = BucketSettings {
         url: URL,
         endpoint: Some(&endpoint),

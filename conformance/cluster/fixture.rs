@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use oncelog_backends::bucket::{BucketPolicy, BucketSettings, S3KeySource};
+use oncelog_backends::bucket::{BucketSettings, S3KeySource, S3RequestOptions};
 use oncelog_cluster::backend::BucketObjects;
 use oncelog_test_support::servers::{Postgres, Seaweed, Servers, Standby};
 
@@ -177,7 +177,7 @@ impl Cluster<'_> {
             region: None,
             credentials: S3KeySource::Keys,
             keys_file: None,
-            policy: BucketPolicy::NONE,
+            policy: S3RequestOptions::NONE,
             env,
         };
         oncelog_backends::bucket::open(&settings).unwrap()

@@ -18,7 +18,7 @@ pub enum BackupStep {
 
 /// The snapshot that a backup copies.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct BackupStart {
+pub struct BackupSnapshot {
     /// The backup's id, which later requests must include.
     pub backup: i64,
     /// The backup expires unless it is renewed within this time.
@@ -36,11 +36,11 @@ pub struct BackupStart {
     /// The length of `meta.db-wal` at the snapshot.
     pub meta_log_bytes: u64,
     /// Partitions that have files.
-    pub partitions: Vec<PartitionFiles>,
+    pub partitions: Vec<BackupPartition>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionFiles {
+pub struct BackupPartition {
     /// The directory's name.
     pub dir: String,
     /// The topic's id, as Kafka's tools print it.
@@ -59,12 +59,12 @@ pub struct PartitionFiles {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct BackupLease {
     /// The segments that were truncated since the snapshot, because a crash had left a torn write.
-    pub cut: Vec<CutSegment>,
+    pub cut: Vec<TruncatedSegment>,
 }
 
 /// A segment that must be truncated in the copy too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CutSegment {
+pub struct TruncatedSegment {
     /// The partition's directory.
     pub dir: String,
     pub topic_id: String,

@@ -23,7 +23,7 @@ const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
 /// The address and credentials of an admin port.
 #[derive(Clone)]
-pub struct AdminPort {
+pub struct AdminEndpoint {
     pub address: HostPort,
     pub tls: Option<Arc<ClientConfig>>,
     pub authorization: Option<AdminAuthorization>,
@@ -90,7 +90,7 @@ impl AdminError {
 /// Sends a request without a body. `timeout` applies to each read. This function blocks on its own runtime, so it must
 /// not be called from async code.
 pub fn call_admin(
-    port: &AdminPort,
+    port: &AdminEndpoint,
     request: &AdminRequest<'_>,
     timeout: Duration,
 ) -> Result<AdminResponse, AdminError> {
@@ -119,7 +119,7 @@ pub fn call_admin(
     Ok(AdminResponse { status, body })
 }
 
-impl AdminPort {
+impl AdminEndpoint {
     /// Describes a port without TLS or authentication, given the address that it is bound to.
     pub fn open(bind: &HostPort) -> Self {
         Self { address: bind.local(), tls: None, authorization: None, local_token: None }
@@ -220,7 +220,7 @@ mod tests {
     /// Calls a mock server that reads one request head, sends `response` and closes the connection.
     fn call_mock(response: &'static [u8]) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let port = AdminPort::open(&HostPort::new("127.0.0.1", listener.local_addr().unwrap().port()));
+        let port = AdminEndpoint::open(&HostPort::new("127.0.0.1", listener.local_addr().unwrap().port()));
         let server = std::thread::spawn(move || {
             let (mut socket, _) = listener.accept().unwrap();
             let lines = BufReader::new(&socket).lines().map(Result::unwrap);
@@ -242,7 +242,8 @@ mod tests {
     #[expect(clippy::disallowed_methods, reason = "the file that a broker would have written")]
     fn the_local_token_is_read_for_each_request() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let port = AdminPort { local_token: Some(file.path().into()), ..AdminPort::open(&HostPort::new("::1", 1)) };
+        let port =
+            AdminEndpoint { local_token: Some(file.path().into()), ..AdminEndpoint::open(&HostPort::new("::1", 1)) };
         for token in ["first", "second"] {
             std::fs::write(file.path(), token).unwrap();
             let client = web::builder(tls::trusting_nobody().unwrap()).build().unwrap();

@@ -12,13 +12,13 @@ pub enum FaultResponse {
     Added(FaultView),
     Lifted(ListPage<FaultView>),
     /// The broker was reset.
-    Emptied(ResetReport),
+    Emptied(BrokerResetReport),
     Armed(ProbeReport),
 }
 
 /// The counts of what a reset deleted.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct ResetReport {
+pub struct BrokerResetReport {
     pub topics: usize,
     pub partitions: usize,
     pub groups: usize,
@@ -66,7 +66,7 @@ pub struct ProbeFinding {
     pub fails: bool,
     pub group_id: String,
     pub client_id: Option<String>,
-    pub offsets: Vec<FoundOffset>,
+    pub offsets: Vec<ProbedOffset>,
     /// The finding and its remedy, for people.
     pub message: String,
 }
@@ -85,7 +85,7 @@ pub enum ProbeFindingKind {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub struct FoundOffset {
+pub struct ProbedOffset {
     pub topic: String,
     pub partition: i32,
     /// The offset that the client has sent.

@@ -34,7 +34,7 @@ pub enum InputDoubt {
 
 /// The record of a fenced producer in the topic `__transactions`.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct NumberedFencing {
+pub struct HistoryFencing {
     pub number: i64,
     #[serde(flatten)]
     pub fencing: FencingRecord,
@@ -42,7 +42,7 @@ pub struct NumberedFencing {
 
 /// Offsets of a group that have moved without being read, as far as the caller may see them.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct PastMove {
+pub struct PastOffsetMove {
     pub number: i64,
     /// That of its record in the topic, or `transaction`.
     pub cause: String,
@@ -66,15 +66,15 @@ pub struct HistoryPage {
     pub items: Vec<PastTransaction>,
     /// These two have lists of their own, because programs expect only transactions in `items`.
     #[serde(default)]
-    pub fencings: Vec<NumberedFencing>,
+    pub fencings: Vec<HistoryFencing>,
     #[serde(default)]
-    pub moves: Vec<PastMove>,
+    pub moves: Vec<PastOffsetMove>,
     pub scanned: HistoryScan,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct HistorySummary {
-    pub clients: Vec<ClientSummary>,
+    pub clients: Vec<ClientTxnStats>,
     pub scanned: HistoryScan,
 }
 
@@ -119,7 +119,7 @@ pub struct HistoryGap {
 
 /// The past transactions of one client id.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct ClientSummary {
+pub struct ClientTxnStats {
     pub client: Option<String>,
     pub commits: u64,
     pub aborts: SortedMap<RecordedAbortCause, u64>,

@@ -3,16 +3,16 @@
 use oncelog_engine::SortedMap;
 use oncelog_engine::history::{HistoryEntry, RecordedAbortCause, RecordedOutcome};
 
-use crate::ClientSummary;
+use crate::ClientTxnStats;
 
 /// Further client ids share one row.
 const MAX_CLIENTS: usize = 500;
 const OTHER_CLIENTS: &str = "(other)";
 
 #[derive(Default)]
-pub struct ClientTotals(SortedMap<Option<String>, ClientSummary>);
+pub struct TxnStatsByClient(SortedMap<Option<String>, ClientTxnStats>);
 
-impl ClientTotals {
+impl TxnStatsByClient {
     pub fn add(&mut self, entry: &HistoryEntry) {
         let row = self.row(&entry.client);
         match entry.outcome {
@@ -24,7 +24,7 @@ impl ClientTotals {
         *row.durations_ms.entry(rounded(entry.duration_ms().unsigned_abs())).or_default() += 1;
     }
 
-    pub fn merge(&mut self, page: ClientSummary) {
+    pub fn merge(&mut self, page: ClientTxnStats) {
         let row = self.row(&page.client);
         row.commits += page.commits;
         for (cause, count) in page.aborts {
@@ -35,13 +35,13 @@ impl ClientTotals {
         }
     }
 
-    fn row(&mut self, client: &Option<String>) -> &mut ClientSummary {
+    fn row(&mut self, client: &Option<String>) -> &mut ClientTxnStats {
         let has_room = self.0.len() < MAX_CLIENTS || self.0.contains_key(client);
         self.0.entry(if has_room { client.clone() } else { Some(OTHER_CLIENTS.to_owned()) }).or_default()
     }
 
-    pub fn into_clients(self) -> Vec<ClientSummary> {
-        let complete = |(client, row): (Option<String>, ClientSummary)| ClientSummary {
+    pub fn into_clients(self) -> Vec<ClientTxnStats> {
+        let complete = |(client, row): (Option<String>, ClientTxnStats)| ClientTxnStats {
             client,
             median_ms: percentile(&row.durations_ms, 50),
             p99_ms: percentile(&row.durations_ms, 99),
@@ -80,17 +80,17 @@ mod tests {
 
     #[test]
     fn pages_add_up_and_clients_beyond_the_limit_share_a_row() {
-        let page = |client: usize, ms, commits| ClientSummary {
+        let page = |client: usize, ms, commits| ClientTxnStats {
             client: Some(format!("c{client:04}")),
             commits,
             durations_ms: [(ms, commits)].into(),
-            ..ClientSummary::default()
+            ..ClientTxnStats::default()
         };
-        let mut summary = ClientTotals::default();
+        let mut summary = TxnStatsByClient::default();
         (0..MAX_CLIENTS + 3).for_each(|client| summary.merge(page(client, 5, 98)));
         summary.merge(page(0, 900, 2));
         let rows = summary.into_clients();
-        let figures = |row: &ClientSummary| (row.client.clone().unwrap(), row.commits, row.median_ms, row.p99_ms);
+        let figures = |row: &ClientTxnStats| (row.client.clone().unwrap(), row.commits, row.median_ms, row.p99_ms);
         assert_eq!(figures(&rows[0]), (OTHER_CLIENTS.to_owned(), 3 * 98, 5, 5));
         assert_eq!(figures(&rows[1]), ("c0000".to_owned(), 100, 5, 900));
     }

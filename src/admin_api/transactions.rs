@@ -18,7 +18,7 @@ pub struct TxnView {
     pub client: Option<TxnClientView>,
     /// The last time that another client took the id; `null` if none has.
     #[serde(default)]
-    pub taken_over: Option<TakenOver>,
+    pub taken_over: Option<IdTakeoverView>,
     /// `null` if the broker remembers no abort of this id. A restart forgets them.
     #[serde(default)]
     pub last_abort: Option<PastAbort>,
@@ -59,7 +59,7 @@ pub struct WholeTransaction {
     pub is_complete: bool,
     pub partitions: Vec<WrittenPartition>,
     /// They are the groups' offsets only if the transaction is committed.
-    pub offsets: Vec<SentOffset>,
+    pub offsets: Vec<TxnOffsetView>,
     /// `null` unless the topic `__transactions` has it, and the caller may read that.
     #[serde(default)]
     pub entry: Option<PastTransaction>,
@@ -81,7 +81,7 @@ pub struct WrittenPartition {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub struct SentOffset {
+pub struct TxnOffsetView {
     pub group_id: String,
     #[serde(flatten)]
     pub location: TopicPartition,
@@ -93,7 +93,7 @@ pub struct SentOffset {
 pub struct LostCommit {
     pub number: u64,
     pub transactional_id: String,
-    pub state: LostState,
+    pub state: LostCommitState,
     pub started_unix_ms: i64,
     pub aborted_unix_ms: i64,
     /// When the late commit arrived.
@@ -102,12 +102,12 @@ pub struct LostCommit {
     /// Whether it carried a group's offsets, in which case its application reads its input again.
     pub has_offsets: bool,
     /// Those that still exist, as far as the caller may describe them.
-    pub partitions: Vec<LostPartition>,
+    pub partitions: Vec<LostCommitPartition>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum LostState {
+pub enum LostCommitState {
     /// A restore has aborted it.
     Restored,
     /// No commit has arrived since its timeout.
@@ -119,7 +119,7 @@ pub enum LostState {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub struct LostPartition {
+pub struct LostCommitPartition {
     #[serde(flatten)]
     pub location: TopicPartition,
     /// These two are `null` if the partition was damaged at the abort.
@@ -158,7 +158,7 @@ pub enum AbortCause {
 
 /// The takeover of a transactional id. The `from_` fields describe the previous client.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct TakenOver {
+pub struct IdTakeoverView {
     pub from_client_id: Option<String>,
     pub from_address: String,
     pub at_unix_ms: i64,

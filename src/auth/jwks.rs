@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use oncelog_clock::Clock;
 use oncelog_config::{JwksLocation, OAuthConfig};
 
-use super::oauth::{ExpectedClaims, KeySet, TokenClaims};
+use super::oauth::{ExpectedClaims, TokenClaims, TokenKeySet};
 use super::{AuthError, web, workers};
 
 /// The minimum time between two reads, however many unknown keys clients name. A file is read at this interval.
@@ -29,7 +29,7 @@ const LOOPBACK: &str = "localhost,127.0.0.0/8,::1";
 
 #[derive(Clone, Default)]
 struct Keys {
-    set: Arc<KeySet>,
+    set: Arc<TokenKeySet>,
     /// Why the last read has failed, if it has.
     failure: Option<String>,
 }
@@ -43,9 +43,9 @@ impl Keys {
 
 /// Tells an operator whether tokens can be checked.
 #[derive(Clone, Default)]
-pub struct KeyStatus(Vec<watch::Receiver<Keys>>);
+pub struct TokenKeyStatus(Vec<watch::Receiver<Keys>>);
 
-impl KeyStatus {
+impl TokenKeyStatus {
     pub fn of<'a>(all: impl Iterator<Item = &'a TokenChecker>) -> Self {
         Self(all.map(|tokens| tokens.keys.clone()).collect())
     }
@@ -74,7 +74,7 @@ impl TokenChecker {
         let source = KeySource::of(settings)?;
         let first = match source {
             KeySource::File(_) => source.load().await?,
-            KeySource::Url(..) => KeySet::default(),
+            KeySource::Url(..) => TokenKeySet::default(),
         };
         let (publish, keys) = watch::channel(Keys { set: Arc::new(first), failure: None });
         let refresh_requested = Arc::new(Notify::new());
@@ -102,7 +102,7 @@ impl TokenChecker {
     /// Fails as [`open`](Self::open) would, without any traffic.
     pub fn check(settings: &OAuthConfig) -> Result<(), String> {
         match KeySource::of(settings)? {
-            KeySource::File(path) => KeySet::parse(&super::read(&path)?).map(drop),
+            KeySource::File(path) => TokenKeySet::parse(&super::read(&path)?).map(drop),
             KeySource::Url(..) => Ok(()),
         }
     }
@@ -174,10 +174,10 @@ impl KeySource {
         }
     }
 
-    async fn load(&self) -> Result<KeySet, String> {
+    async fn load(&self) -> Result<TokenKeySet, String> {
         let read =
             timeout(FETCH_TIMEOUT, self.read()).await.map_err(|_| format!("no response in {FETCH_TIMEOUT:?}"))?;
-        KeySet::parse(&read?)
+        TokenKeySet::parse(&read?)
     }
 
     async fn read(&self) -> Result<Vec<u8>, String> {

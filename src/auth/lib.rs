@@ -27,7 +27,7 @@ use ring::rand::{SecureRandom, SystemRandom};
 use subtle::ConstantTimeEq;
 
 pub use exchange::{SaslAuthenticator, SaslExchange, SaslIdentity, SaslStep};
-pub use jwks::{KeyStatus, TokenChecker};
+pub use jwks::{TokenChecker, TokenKeyStatus};
 pub use passwords::PasswordChecker;
 
 /// An authentication failure. The text is for the log and contains no secret. Clients get [`Self::for_client`].

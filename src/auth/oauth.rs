@@ -54,7 +54,7 @@ pub struct TokenClaims {
 
 /// The signing keys of a JWKS document (RFC 7517).
 #[derive(Debug, Default)]
-pub struct KeySet(Vec<Key>);
+pub struct TokenKeySet(Vec<Key>);
 
 #[derive(Debug)]
 struct Key {
@@ -82,7 +82,7 @@ fn decode(text: &str) -> Option<Vec<u8>> {
     URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()
 }
 
-impl KeySet {
+impl TokenKeySet {
     /// Parses a JWKS document, and skips keys of unsupported types and uses.
     pub fn parse(json: &[u8]) -> Result<Self, String> {
         let document: Value = serde_json::from_slice(json).map_err(|error| format!("it is not JSON: {error}"))?;

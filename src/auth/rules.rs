@@ -4,7 +4,7 @@ use regex_lite::{Captures, Regex};
 
 /// A list of rules, of which the first that matches is used.
 #[derive(Debug)]
-pub struct MappingRules(Vec<Rule>);
+pub struct PrincipalRules(Vec<Rule>);
 
 #[derive(Debug)]
 enum Rule {
@@ -12,7 +12,7 @@ enum Rule {
     Replace { pattern: Regex, replacement: String, case: fn(&str) -> String },
 }
 
-impl MappingRules {
+impl PrincipalRules {
     /// Reads `DEFAULT` and `RULE:pattern/replacement/[LU]`, separated by commas. An empty text means `DEFAULT`.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut rules = Vec::new();

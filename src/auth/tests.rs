@@ -6,8 +6,8 @@ use oncelog_config::Mechanism;
 use oncelog_engine::access::AccessRules;
 use oncelog_engine::access::ScramMechanism::Sha256;
 
-use super::oauth::{ExpectedClaims, KeySet};
-use super::rules::MappingRules;
+use super::oauth::{ExpectedClaims, TokenKeySet};
+use super::rules::PrincipalRules;
 use super::{AuthError, SaslAuthenticator, SaslExchange, SaslStep, certificate, origin, plain, scram};
 
 #[test]
@@ -52,7 +52,7 @@ async fn a_user_deleted_after_the_challenge_is_refused() {
 #[test]
 fn tokens_of_every_rsa_and_ecdsa_algorithm_are_verified() {
     let json = include_bytes!("test_tokens.json");
-    let (keys, all) = (KeySet::parse(json).unwrap(), serde_json::from_slice::<serde_json::Value>(json).unwrap());
+    let (keys, all) = (TokenKeySet::parse(json).unwrap(), serde_json::from_slice::<serde_json::Value>(json).unwrap());
     let expected =
         ExpectedClaims { issuer: None, audiences: Vec::new(), subject_claim: "name".to_owned(), skew_ms: 30_000 };
     let lifetime = |token: &str, now_ms| keys.verify(token, &expected, now_ms).map(|claims| claims.lifetime_ms);
@@ -73,10 +73,10 @@ fn rules_map_subjects_as_in_kafka() {
         ("RULE:CN=Ann|OU=Shop/part/", None),
         ("RULE:.*//,DEFAULT", None),
     ] {
-        assert_eq!(MappingRules::parse(rules).unwrap().apply("CN=Ann/x,OU=Shop").as_deref(), name, "S-802: {rules}");
+        assert_eq!(PrincipalRules::parse(rules).unwrap().apply("CN=Ann/x,OU=Shop").as_deref(), name, "S-802: {rules}");
     }
     for wrong in ["default", "RULE:a/b", "RULE:a/b/X", "RULE:a)|(b/c/", "RULE:(?!a).*/b/", "DEFAULT DEFAULT"] {
-        assert!(MappingRules::parse(wrong).is_err(), "{wrong}");
+        assert!(PrincipalRules::parse(wrong).is_err(), "{wrong}");
     }
 }
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use oncelog_client::codes::SECURITY_DISABLED;
 use oncelog_client::{ClientError, ClusterClient};
-use oncelog_config::{DeclaredAcl, DecodedText};
+use oncelog_config::{DeclaredAcl, Utf8Reader};
 
 use super::broker::BrokerArgs;
 use super::table;
@@ -60,7 +60,7 @@ pub(crate) struct Rule {
 impl Rule {
     fn acls(&self) -> Result<Vec<DeclaredAcl>, String> {
         let acls = if self.words == ["-"] {
-            let text = io::read_to_string(DecodedText::new(io::stdin().lock()));
+            let text = io::read_to_string(Utf8Reader::new(io::stdin().lock()));
             let text = text.map_err(|error| format!("standard input cannot be read: {error}"))?;
             DeclaredAcl::read_arguments(&[text])?
         } else {

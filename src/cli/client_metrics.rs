@@ -4,7 +4,7 @@ use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_admin_api::ListPage;
-use oncelog_admin_api::client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_admin_api::client::{AdminEndpoint, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_admin_api::{ClientReport, DataPoint, ReportingClient};
 use oncelog_config::HostPort;
 
@@ -27,7 +27,7 @@ pub(crate) struct ClientMetrics {
 }
 
 /// Runs the command and returns its output.
-pub(crate) fn run(args: &ClientMetrics, admin: &AdminPort) -> Result<String, String> {
+pub(crate) fn run(args: &ClientMetrics, admin: &AdminEndpoint) -> Result<String, String> {
     let instance = args.instance.as_ref().map(|id| format!("/{}", utf8_percent_encode(id, NON_ALPHANUMERIC)));
     let path = format!("/v1/client-metrics{}", instance.unwrap_or_default());
     let request = AdminRequest { method: "GET", path: &path, operator: None };

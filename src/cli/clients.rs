@@ -5,7 +5,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_admin_api::ClientPage;
 use oncelog_admin_api::MAX_LIMIT;
-use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_admin_api::client::{AdminEndpoint, AdminError, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_config::HostPort;
 use oncelog_engine::activity::ClientSummary;
 
@@ -28,7 +28,7 @@ pub(crate) struct Clients {
 }
 
 /// Runs the command and returns its output.
-pub(crate) fn run(args: &Clients, admin: &AdminPort) -> Result<String, String> {
+pub(crate) fn run(args: &Clients, admin: &AdminEndpoint) -> Result<String, String> {
     let topic = args.topic.as_ref().map(|topic| format!("&topic={}", utf8_percent_encode(topic, NON_ALPHANUMERIC)));
     let path = format!("/v1/clients?limit={MAX_LIMIT}{}", topic.unwrap_or_default());
     let request = AdminRequest { method: "GET", path: &path, operator: None };

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use clap::Args;
 use rustls::ClientConfig;
 
-use oncelog_admin_api::client::{AdminAuthorization, AdminPort};
+use oncelog_admin_api::client::{AdminAuthorization, AdminEndpoint};
 use oncelog_auth::tls::{ServerTrust, client_config};
 use oncelog_client::{BootstrapOptions, ClientSecurity, SaslLogin};
 use oncelog_config::{
@@ -69,13 +69,17 @@ impl Credentials {
     }
 
     /// Returns the options for an admin port given with `--admin`. The token in the local settings is never sent there.
-    pub(crate) fn named_admin(&self, address: &HostPort) -> Result<AdminPort, String> {
-        Ok(AdminPort { tls: self.tls_config()?, authorization: self.authorization()?, ..AdminPort::open(address) })
+    pub(crate) fn named_admin(&self, address: &HostPort) -> Result<AdminEndpoint, String> {
+        Ok(AdminEndpoint {
+            tls: self.tls_config()?,
+            authorization: self.authorization()?,
+            ..AdminEndpoint::open(address)
+        })
     }
 
     /// Returns the options for the admin port in `config`. Its token overrides the `ONCELOG_CLIENT_` variables, which
     /// may be meant for the Kafka listener. Without any credential, the token in the data directory is sent.
-    pub(crate) fn local_admin(&self, config: &Config) -> Result<AdminPort, String> {
+    pub(crate) fn local_admin(&self, config: &Config) -> Result<AdminEndpoint, String> {
         // A port that is bound to one address of the machine sees a remote caller, and may refuse the admin token.
         let is_refused = config.admin.refuses_remote_passwords && !config.admin.bind.local().is_loopback();
         let authorization = match &config.admin.token {
@@ -84,7 +88,7 @@ impl Credentials {
             }
             Some(_) | None => self.authorization()?,
         };
-        Ok(AdminPort {
+        Ok(AdminEndpoint {
             authorization,
             local_token: Some(config.data_dir.join(LOCAL_TOKEN)),
             ..self.local_port(config)?
@@ -92,11 +96,11 @@ impl Credentials {
     }
 
     /// Like [`Self::local_admin`], but without a token or password, which a health check does not need.
-    pub(crate) fn local_port(&self, config: &Config) -> Result<AdminPort, String> {
-        let port = AdminPort::open(&config.admin.bind);
+    pub(crate) fn local_port(&self, config: &Config) -> Result<AdminEndpoint, String> {
+        let port = AdminEndpoint::open(&config.admin.bind);
         let Some(tls) = &config.admin.tls else {
             let use_tls = self.tls || self.ca_file.is_some() || self.cert_file.is_some();
-            return Ok(AdminPort { tls: if use_tls { self.tls_config()? } else { None }, ..port });
+            return Ok(AdminEndpoint { tls: if use_tls { self.tls_config()? } else { None }, ..port });
         };
         let certs = config.data_dir.join(CERTS_DIR);
         let is_dev = config.dev_certs.is_some() && tls.client_auth == ClientAuth::Required;
@@ -104,7 +108,7 @@ impl Credentials {
         let identity = self.identity()?.or_else(|| is_dev.then(dev));
         // The broker's certificate need not name the loopback address.
         let trust = self.ca_file.clone().map_or_else(|| ServerTrust::Pinned(tls.own.cert.clone()), trust);
-        Ok(AdminPort { tls: Some(client_config(&trust, identity.as_ref())?), ..port })
+        Ok(AdminEndpoint { tls: Some(client_config(&trust, identity.as_ref())?), ..port })
     }
 
     fn tls_config(&self) -> Result<Option<Arc<ClientConfig>>, String> {

@@ -2,7 +2,7 @@
 
 use oncelog_client::codes::{INVALID_TOPIC, UNKNOWN_TOPIC_OR_PARTITION};
 use oncelog_client::{ClusterClient, TopicSetting};
-use oncelog_engine::group::share::letters::{COPY_CONFIG, ENABLE_CONFIG, NoTopic, TOPIC_CONFIG};
+use oncelog_engine::group::share::letters::{COPY_CONFIG, ENABLE_CONFIG, NoDeadLetterTopic, TOPIC_CONFIG};
 
 use super::table::warn;
 
@@ -24,7 +24,7 @@ pub(super) async fn warn_of_losses(cluster: &mut ClusterClient, group: &str, has
     let topic = value(&configs, TOPIC_CONFIG);
     let copies = is_on(&configs, COPY_CONFIG);
     let why = if topic.is_empty() {
-        (copies || has_changed_topic).then(|| NoTopic::NotNamed.to_string())
+        (copies || has_changed_topic).then(|| NoDeadLetterTopic::NotNamed.to_string())
     } else {
         obstacle(cluster, topic, copies).await
     };
@@ -39,12 +39,12 @@ async fn obstacle(cluster: &mut ClusterClient, topic: &str, copies: bool) -> Opt
     let prefix = broker.as_deref().map_or(DEFAULT_PREFIX, |all| value(all, PREFIX_CONFIG));
     if !topic.starts_with(prefix) {
         let doubt = if broker.is_none() { ", unless the broker has another prefix" } else { "" };
-        return Some(format!("{}{doubt}", NoTopic::WrongPrefix(topic.to_owned(), prefix.to_owned())));
+        return Some(format!("{}{doubt}", NoDeadLetterTopic::WrongPrefix(topic.to_owned(), prefix.to_owned())));
     }
     match cluster.settings(topic).await {
         Ok(all) if !is_on(&all, ENABLE_CONFIG) => Some(format!(
             "{}: `oncelog topic set {topic} {ENABLE_CONFIG}=true` fixes this",
-            NoTopic::NotEnabled(topic.to_owned())
+            NoDeadLetterTopic::NotEnabled(topic.to_owned())
         )),
         Ok(all) => {
             if copies && value(&all, "cleanup.policy").contains("compact") {
@@ -62,7 +62,7 @@ async fn obstacle(cluster: &mut ClusterClient, topic: &str, copies: bool) -> Opt
                 None => ", unless the broker creates it (groups.dead_letter_auto_create)",
             };
             let cure = format!("`oncelog topic create {topic} --config {ENABLE_CONFIG}=true` creates it");
-            Some(format!("{}{doubt}: {cure}", NoTopic::Missing(topic.to_owned())))
+            Some(format!("{}{doubt}: {cure}", NoDeadLetterTopic::Missing(topic.to_owned())))
         }
         Err(_) => None,
     }

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use oncelog_admin_api::client::AdminPort;
+use oncelog_admin_api::client::AdminEndpoint;
 use oncelog_config::{Config, ConfigError, ConfigFlags, Environment, HostPort, LoadedConfig, hide_url_secrets};
 use oncelog_demo::DemoError;
 use oncelog_tools::{backup, repair, verify};
@@ -222,7 +222,7 @@ fn admin(
     named: Option<&HostPort>,
     credentials: &Credentials,
     flags: &ConfigFlags,
-) -> Result<(AdminPort, String), CommandFailure> {
+) -> Result<(AdminEndpoint, String), CommandFailure> {
     let admin = match named {
         Some(admin) => credentials.named_admin(admin),
         None => credentials.local_admin(&load(flags)?.config),
@@ -234,7 +234,7 @@ fn admin(
 }
 
 /// Call this before a change, so that one at the wrong broker does not go unnoticed.
-fn announce(named: Option<&HostPort>, port: &AdminPort) {
+fn announce(named: Option<&HostPort>, port: &AdminEndpoint) {
     if named.is_none() {
         warn(&format!("using the admin port at {} (admin.bind); select another broker with --admin", port.address));
     }

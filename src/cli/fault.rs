@@ -8,7 +8,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_admin_api::ListPage;
 use oncelog_admin_api::ProbeReport;
-use oncelog_admin_api::client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_admin_api::client::{AdminEndpoint, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_admin_api::{FaultResponse, FaultView};
 use oncelog_config::HostPort;
 
@@ -123,7 +123,7 @@ pub(crate) struct RequestFilter {
 const ACTION_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Runs the command and returns its output. The broker logs `operator` as the requester.
-pub(crate) fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<String, String> {
+pub(crate) fn run(fault: &Fault, admin: &AdminEndpoint, operator: &str) -> Result<String, String> {
     let path = fault.subcommand.as_ref().and_then(FaultCommand::path);
     let (request, timeout) = match &path {
         Some(path) => (AdminRequest { method: "POST", path, operator: Some(operator) }, ACTION_TIMEOUT),
@@ -137,7 +137,11 @@ pub(crate) fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<St
 }
 
 /// Returns the output of `fault verdicts`, and its exit code.
-pub(crate) fn verdicts(fault: &Fault, allow_untested: bool, admin: &AdminPort) -> Result<(String, ExitCode), String> {
+pub(crate) fn verdicts(
+    fault: &Fault,
+    allow_untested: bool,
+    admin: &AdminEndpoint,
+) -> Result<(String, ExitCode), String> {
     let request = AdminRequest { method: "GET", path: "/v1/faults/probe", operator: None };
     let body = call_admin(admin, &request, ACTION_TIMEOUT).map_err(|why| why.to_string())?.success()?;
     let report: ProbeReport = parse_body(&body)?;

@@ -7,7 +7,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{ArgAction, Args};
 
 use oncelog_config::{Config, HostPort};
-use oncelog_tools::import::{ImportSelection, Importer, OptionalState};
+use oncelog_tools::import::{ImportSelection, Importer, OptionalImport};
 
 use crate::broker::block_on;
 use crate::{Credentials, values};
@@ -57,12 +57,12 @@ struct Selection {
     transactional_ids: Vec<String>,
     /// Do not copy ACLs or quotas; reading them needs a cluster permission on the source
     #[arg(long = "without", value_name = "WHAT", value_delimiter = ',', value_parser = optional_state())]
-    without: Vec<OptionalState>,
+    without: Vec<OptionalImport>,
 }
 
-fn optional_state() -> impl TypedValueParser<Value = OptionalState> {
+fn optional_state() -> impl TypedValueParser<Value = OptionalImport> {
     PossibleValuesParser::new(["acls", "quotas"])
-        .map(|name| if name == "acls" { OptionalState::Acls } else { OptionalState::Quotas })
+        .map(|name| if name == "acls" { OptionalImport::Acls } else { OptionalImport::Quotas })
 }
 
 impl Import {

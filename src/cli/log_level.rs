@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_admin_api::client::{AdminEndpoint, AdminError, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_admin_api::{LOG_LEVEL_PATH, LogLevelView};
 use oncelog_cluster::timestamp;
 use oncelog_config::HostPort;
@@ -26,7 +26,7 @@ pub(crate) struct LogLevel {
     pub credentials: Credentials,
 }
 
-pub(crate) fn run(args: &LogLevel, port: &AdminPort, operator: &str) -> Result<String, String> {
+pub(crate) fn run(args: &LogLevel, port: &AdminEndpoint, operator: &str) -> Result<String, String> {
     let mut path = LOG_LEVEL_PATH.to_owned();
     if let Some(level) = &args.level {
         path += &format!("?level={}", utf8_percent_encode(level, NON_ALPHANUMERIC));

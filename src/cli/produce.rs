@@ -16,7 +16,7 @@ use oncelog_client::codes::{
     NOT_ENOUGH_REPLICAS_AFTER_APPEND, PRODUCER_FENCED, RECORD_LIST_TOO_LARGE, REQUEST_TIMED_OUT,
     TOPIC_AUTHORIZATION_FAILED,
 };
-use oncelog_client::{ClientError, KafkaProducer, PartitionName, RecordToWrite, TopicSetting, partition_for};
+use oncelog_client::{ClientError, KafkaProducer, PartitionName, TopicSetting, UnencodedRecord, partition_for};
 use oncelog_clock::Clock;
 use oncelog_config::{ConfigError, ConfigFlags};
 
@@ -186,14 +186,14 @@ impl Writer<'_> {
     }
 
     /// Chooses the partitions of each record.
-    async fn place(&mut self, records: Vec<Addressed>) -> Result<SortedMap<i32, Vec<RecordToWrite>>, String> {
+    async fn place(&mut self, records: Vec<Addressed>) -> Result<SortedMap<i32, Vec<UnencodedRecord>>, String> {
         let only = self.args.partition.or((self.target.partitions == 1).then_some(0));
         let seeks_key = |it: &Addressed| it.partition.or(only).is_none() && is_tombstone(&it.record);
         let needs_keys = records.iter().any(seeks_key);
         if needs_keys {
             self.read_keys().await?;
         }
-        let mut by_partition: SortedMap<i32, Vec<RecordToWrite>> = SortedMap::new();
+        let mut by_partition: SortedMap<i32, Vec<UnencodedRecord>> = SortedMap::new();
         for addressed in records {
             let key = addressed.record.key.as_deref();
             let holding = key.filter(|_| seeks_key(&addressed)).map(|key| self.keys.partitions_of(key));
@@ -222,7 +222,7 @@ impl Writer<'_> {
         })
     }
 
-    async fn write(&mut self, by_partition: SortedMap<i32, Vec<RecordToWrite>>) -> Result<(), ClientError> {
+    async fn write(&mut self, by_partition: SortedMap<i32, Vec<UnencodedRecord>>) -> Result<(), ClientError> {
         let mut unsent: Vec<Unsent<'_>> = by_partition.iter().map(|(index, all)| (*index, batches(all))).collect();
         // The failure that has lowered it may have had another cause, such as a restart of the broker.
         self.at_once = BATCHES_PER_REQUEST.min(self.at_once * 2);
@@ -316,13 +316,13 @@ impl Writer<'_> {
 }
 
 /// A partition, and its batches that are not stored yet.
-type Unsent<'a> = (i32, VecDeque<&'a [RecordToWrite]>);
+type Unsent<'a> = (i32, VecDeque<&'a [UnencodedRecord]>);
 
-fn is_tombstone(record: &RecordToWrite) -> bool {
+fn is_tombstone(record: &UnencodedRecord) -> bool {
     record.key.is_some() && record.value.is_none()
 }
 
-fn batches(records: &[RecordToWrite]) -> VecDeque<&[RecordToWrite]> {
+fn batches(records: &[UnencodedRecord]) -> VecDeque<&[UnencodedRecord]> {
     let bytes: usize = records.iter().map(memory_bytes).sum();
     records.chunks(records.len().div_ceil(bytes.div_ceil(BATCH_BYTES))).collect()
 }

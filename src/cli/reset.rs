@@ -9,7 +9,7 @@ use oncelog_client::{ClientError, ClusterClient, Isolation, OffsetSpec, Partitio
 use oncelog_clock::Clock;
 use oncelog_config::units::duration_ms;
 use oncelog_engine::group::GroupType;
-use oncelog_engine::group::reset::{PlannedMove, ResetTo, only_markers};
+use oncelog_engine::group::reset::{PlannedOffsetReset, ResetTo, only_markers};
 use oncelog_engine::{SortedMap, SortedSet};
 
 use super::broker::{BrokerArgs, explain, offset_in_each, select_partitions};
@@ -217,7 +217,7 @@ impl ResetPosition {
         cluster: &mut ClusterClient,
         parts: &[PartitionName],
         committed: &Offsets,
-    ) -> Result<SortedMap<PartitionName, PlannedMove>, String> {
+    ) -> Result<SortedMap<PartitionName, PlannedOffsetReset>, String> {
         let mut look_up = async |at| {
             cluster.offsets(parts, Isolation::ReadUncommitted, at).await.map_err(|failure| failure.to_string())
         };

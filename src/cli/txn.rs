@@ -11,7 +11,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_admin_api::client::{AdminEndpoint, AdminError, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_admin_api::{
     AbortCause, ActionReport, BlockedPartition, ListPage, TopicPartition, TxnAction, TxnClientView, TxnView,
 };
@@ -161,7 +161,7 @@ const LONG_OPEN: &str = "/v1/transactions?state=Ongoing&open_longer_than_ms=1000
 const ACTION_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Runs the command and returns its output. A change names `operator` as the requester.
-pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &ConfigFlags) -> Result<String, String> {
+pub(crate) fn run(txn: &Txn, admin: &AdminEndpoint, operator: &str, flags: &ConfigFlags) -> Result<String, String> {
     let path_of = |id: &str| format!("/v1/transactions/{}", utf8_percent_encode(id, NON_ALPHANUMERIC));
     let get =
         |path: &str| response_body(admin, &AdminRequest { method: "GET", path, operator: None }, RESPONSE_TIMEOUT);
@@ -208,7 +208,7 @@ pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &ConfigFl
     }
 }
 
-fn response_body(admin: &AdminPort, request: &AdminRequest<'_>, timeout: Duration) -> Result<String, String> {
+fn response_body(admin: &AdminEndpoint, request: &AdminRequest<'_>, timeout: Duration) -> Result<String, String> {
     call_admin(admin, request, timeout).map_err(AdminError::with_advice)?.success()
 }
 

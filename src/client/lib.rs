@@ -34,14 +34,14 @@ pub use groups::{GroupDetails, GroupOverview, MemberDetails};
 pub use membership::{GroupMembership, SESSION_TIMEOUT, must_rejoin};
 pub use partitioner::partition_for;
 pub use producer::KafkaProducer;
-pub use reader::{Isolation, OffsetSpec, PartitionRead, ReadSessions, decompress};
+pub use reader::{ClientFetchSessions, Isolation, OffsetSpec, PartitionRead, decompress};
 pub use retrying::retrying;
 pub use security::{ClientSecurity, SaslLogin};
 pub use share_groups::ShareStart;
 pub use streams_groups::{HeldTask, StreamsDetails};
 pub use topics::{PartitionMetadata, SettingOrigin, TopicMetadata, TopicSetting};
 
-pub use oncelog_engine::batch::build::RecordToWrite;
+pub use oncelog_engine::batch::build::UnencodedRecord;
 
 /// What has settings. The number is its resource type in DescribeConfigs and IncrementalAlterConfigs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

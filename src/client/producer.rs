@@ -15,7 +15,7 @@ use kafka_protocol::messages::{
 };
 
 use oncelog_clock::Clock;
-use oncelog_engine::batch::build::{BatchToWrite, RecordToWrite};
+use oncelog_engine::batch::build::{UnencodedBatch, UnencodedRecord};
 use oncelog_engine::{SortedMap, SortedSet};
 
 use super::cluster::{RequestRecipient, text};
@@ -84,7 +84,7 @@ impl KafkaProducer {
     pub async fn send(
         &mut self,
         part: &PartitionName,
-        values: Vec<impl Into<RecordToWrite>>,
+        values: Vec<impl Into<UnencodedRecord>>,
     ) -> Result<i64, ClientError> {
         self.add_once(part).await?;
         self.send_unannounced(part, values).await
@@ -95,7 +95,7 @@ impl KafkaProducer {
     pub async fn send_each(
         &mut self,
         topic: &str,
-        batches: &[(i32, &[RecordToWrite])],
+        batches: &[(i32, &[UnencodedRecord])],
     ) -> Result<Vec<Result<(), ClientError>>, ClientError> {
         let answered = self.deliver_each(topic, batches).await;
         let mut results = Vec::new();
@@ -116,7 +116,7 @@ impl KafkaProducer {
     async fn deliver_each(
         &mut self,
         topic: &str,
-        batches: &[(i32, &[RecordToWrite])],
+        batches: &[(i32, &[UnencodedRecord])],
     ) -> Result<SortedMap<i32, i16>, ClientError> {
         let mut by_leader: SortedMap<i32, Vec<PartitionProduceData>> = SortedMap::new();
         for (index, records) in batches {
@@ -140,9 +140,9 @@ impl KafkaProducer {
     pub async fn send_unannounced(
         &mut self,
         part: &PartitionName,
-        values: Vec<impl Into<RecordToWrite>>,
+        values: Vec<impl Into<UnencodedRecord>>,
     ) -> Result<i64, ClientError> {
-        let records: Vec<RecordToWrite> = values.into_iter().map(Into::into).collect();
+        let records: Vec<UnencodedRecord> = values.into_iter().map(Into::into).collect();
         let offset = self.deliver(part, self.encode(part, &records)?).await?;
         self.skip(part, i32::try_from(records.len()).unwrap_or(0));
         Ok(offset)
@@ -150,7 +150,7 @@ impl KafkaProducer {
 
     /// Sends the same batch twice, like a producer that lost the first response. Returns both base offsets.
     pub async fn send_twice(&mut self, part: &PartitionName, values: Vec<String>) -> Result<(i64, i64), ClientError> {
-        let records: Vec<RecordToWrite> = values.into_iter().map(Into::into).collect();
+        let records: Vec<UnencodedRecord> = values.into_iter().map(Into::into).collect();
         let again = self.encode(part, &records)?;
         let first = self.send(part, records).await?;
         Ok((first, self.deliver(part, again).await?))
@@ -172,12 +172,12 @@ impl KafkaProducer {
     }
 
     /// Makes the partition's next batch.
-    fn encode(&self, part: &PartitionName, records: &[RecordToWrite]) -> Result<PartitionProduceData, ClientError> {
+    fn encode(&self, part: &PartitionName, records: &[UnencodedRecord]) -> Result<PartitionProduceData, ClientError> {
         let oncelog_engine::Producer { id, epoch } = self.identity;
         let sequence = if id < 0 { -1 } else { self.sequences.get(part).copied().unwrap_or(0) };
         let wall_ms = self.clock.now().wall_ms;
         let batch =
-            BatchToWrite { producer: (id, epoch, sequence), transactional: self.id.is_some(), wall_ms, records };
+            UnencodedBatch { producer: (id, epoch, sequence), transactional: self.id.is_some(), wall_ms, records };
         let bytes = batch.encode().ok_or_else(|| ClientError::protocol("Produce", "the batch is too large"))?;
         Ok(PartitionProduceData::default().with_index(part.index).with_records(Some(bytes)))
     }

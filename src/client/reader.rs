@@ -113,9 +113,9 @@ type SessionEpoch = (i32, i32);
 
 /// The fetch session (KIP-227) on each node that keeps one.
 #[derive(Debug, Default)]
-pub struct ReadSessions(SortedMap<i32, SessionEpoch>);
+pub struct ClientFetchSessions(SortedMap<i32, SessionEpoch>);
 
-impl ReadSessions {
+impl ClientFetchSessions {
     /// Makes the next fetch from each node a full one. Call this when the set of partitions changes.
     pub fn renew(&mut self) {
         self.0.values_mut().for_each(|(_, epoch)| *epoch = 0);
@@ -254,7 +254,7 @@ impl ClusterClient {
     /// Works like [`ClusterClient::read`], but uses fetch sessions. Unchanged partitions are omitted from the result.
     pub async fn read_in_session(
         &mut self,
-        session: &mut ReadSessions,
+        session: &mut ClientFetchSessions,
         from: &SortedMap<PartitionName, i64>,
         isolation: Isolation,
         wait: Duration,

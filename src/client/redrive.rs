@@ -19,7 +19,7 @@ use oncelog_engine::{SortedMap, SortedSet};
 
 use super::codes::{GROUP_ID_NOT_FOUND, MESSAGE_TOO_LARGE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION};
 use super::{
-    ClientError, ClusterClient, Isolation, KafkaProducer, OffsetSpec, PartitionName, PartitionRead, RecordToWrite,
+    ClientError, ClusterClient, Isolation, KafkaProducer, OffsetSpec, PartitionName, PartitionRead, UnencodedRecord,
     decompress,
 };
 
@@ -107,7 +107,7 @@ struct Letter {
     offset: i64,
     written_ms: i64,
     topic_id: Option<String>,
-    copy: Option<RecordToWrite>,
+    copy: Option<UnencodedRecord>,
 }
 
 /// A partition as it was before the redrive wrote to it.
@@ -135,7 +135,7 @@ struct Run<'a> {
     /// Whether a partition hides aborted records. It is asked only when a record is missing.
     hiding: SortedMap<PartitionName, bool>,
     taken: u64,
-    batch: Vec<RecordToWrite>,
+    batch: Vec<UnencodedRecord>,
     batch_bytes: usize,
 }
 
@@ -268,7 +268,7 @@ impl Run<'_> {
         let index = header(PARTITION_HEADER)?.parse().ok()?;
         let offset = header(OFFSET_HEADER)?.parse().ok()?;
         let key = record.key.filter(|key| *key != stand_in_key(self.plan.group, topic, index, offset));
-        let copy = key.or(record.value).map(|_| RecordToWrite {
+        let copy = key.or(record.value).map(|_| UnencodedRecord {
             key: key.map(<[u8]>::to_vec),
             headers: Vec::new(),
             ..to_send(record)
@@ -433,7 +433,7 @@ impl Run<'_> {
             self.flush(part).await?;
         }
         self.batch.push(record);
-        self.batch_bytes += bytes + size_of::<RecordToWrite>();
+        self.batch_bytes += bytes + size_of::<UnencodedRecord>();
         self.done.records += 1;
         *self.done.targets.entry(part.topic.to_string()).or_default() += 1;
         self.done.from_copies += u64::from(original.is_none());
@@ -460,9 +460,9 @@ impl Run<'_> {
 }
 
 /// It gets a new timestamp, or retention might delete it before the group has seen it.
-fn to_send(record: &StoredRecord<'_>) -> RecordToWrite {
+fn to_send(record: &StoredRecord<'_>) -> UnencodedRecord {
     let headers = record.headers().map(|(name, value)| (name.to_vec(), value.map(<[u8]>::to_vec))).collect();
-    RecordToWrite {
+    UnencodedRecord {
         key: record.key.map(<[u8]>::to_vec),
         value: record.value.map(<[u8]>::to_vec),
         headers,

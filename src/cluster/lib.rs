@@ -37,13 +37,13 @@ pub use cache::scrub::CacheScrub;
 pub use cache::view::{CachedLogView, VIEW_SETTINGS, ViewFreshness};
 pub use cache::warming::CacheWarmer;
 pub use checkpoints::checkpoint::{CheckpointRun, FinishedCheckpoint};
-pub use checkpoints::emergency_snapshots::{RescueFate, passed_rescues};
+pub use checkpoints::emergency_snapshots::{SnapshotFate, passed_rescues};
 pub use checkpoints::garbage::{CollectedGarbage, GarbageCollection};
 pub use checkpoints::inventory::ObjectInventory;
-pub use checkpoints::lifetime::{RecordLifetime, TopicLifetimes};
-pub use checkpoints::purge::{BucketPurge, PurgeNeed};
+pub use checkpoints::lifetime::{RecordRetention, RetentionLookup};
+pub use checkpoints::purge::{BucketPurge, NextPurgeStep};
 pub use gaps::LogRepair;
-pub use journal::bulk::PendingPack;
+pub use journal::bulk::PendingUploadObject;
 pub use journal::chain::REPAIR_MS;
 pub use journal::disk::ClusterDisk;
 pub use journal::evidence::{BEHIND, DatabaseBehind, JournalEvidence};
@@ -54,12 +54,12 @@ pub use journal::writer::{DEPOSED, LeaderWriter};
 pub use restore::adopt::{AdoptedBytes, NodeAdoption, adopt};
 pub use restore::emergency_snapshot::EmergencySnapshot;
 pub use restore::export::{ExportedBackup, export};
-pub use restore::heartbeat_objects::{HeartbeatObject, HeartbeatWriter, LeaderPace};
-pub use restore::listing::{ReachableKind, ReachableState, ReachableStates, reachable_states};
-pub use restore::replica::{ReplicaState, WholeState, inspect_replica};
+pub use restore::heartbeat_objects::{HeartbeatObject, HeartbeatWriter, LeaderIntervals};
+pub use restore::listing::{RestorePoint, RestorePointKind, RestorePoints, reachable_states};
+pub use restore::replica::{BucketReplicaState, CompleteCheckpoint, inspect_replica};
 pub use restore::{
-    AccessChanges, PartitionLoss, RescueUse, RestoreFencing, RestorePreview, RestoreRequest, RestoreResult, leave,
-    preview, restore, restore_into, timestamp,
+    AccessChanges, EmergencySnapshotUse, PartitionLoss, RestoreFencing, RestorePreview, RestoreRequest, RestoreResult,
+    leave, preview, restore, restore_into, timestamp,
 };
 pub use services::bucket::{Bucket, BucketUsage};
 #[cfg(any(test, feature = "testing"))]
@@ -70,7 +70,7 @@ pub use state::notes::{PossibleLoss, PurgeNote, TakeoverDoubt};
 pub use state::replicated_state::{ReplicatedState, StateCounts};
 
 use backend::{BucketObjects, SharedJournal};
-use members::MemberContact;
+use members::BrokerContact;
 use oncelog_engine::Now;
 use oncelog_store::disk::Disk;
 
@@ -123,7 +123,7 @@ pub struct ClusterSetup {
     /// The highest format that this release knows.
     pub format: u8,
     /// `None` for a command, which is no member.
-    pub contact: Option<MemberContact>,
+    pub contact: Option<BrokerContact>,
     /// Whether threads run [`ReplicatedState::run_downloads`]. Otherwise each read downloads for itself.
     pub has_download_threads: bool,
 }

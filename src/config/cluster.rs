@@ -12,15 +12,15 @@ use super::{
 
 /// The variables of the process that the clients of the database and the bucket read. They may hold secrets.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct ServiceVariables(SortedMap<String, String>);
+pub struct BackEndVariables(SortedMap<String, String>);
 
-impl ServiceVariables {
+impl BackEndVariables {
     pub fn get(&self, name: &str) -> Option<String> {
         self.0.get(name).cloned()
     }
 }
 
-impl fmt::Debug for ServiceVariables {
+impl fmt::Debug for BackEndVariables {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.debug_list().entries(self.0.keys()).finish()
     }
@@ -59,7 +59,7 @@ pub(super) fn resolve(config: &mut Config, values: &Values, environment: &Enviro
     // `cluster replica` reads a bucket without a database.
     let is_wanted = |name: &str| name.starts_with("AWS_") || name.starts_with("PG") || OTHER_VARIABLES.contains(&name);
     let wanted = environment.vars.iter().filter(|(name, _)| is_wanted(name));
-    cluster.variables = ServiceVariables(wanted.map(|(name, value)| (name.clone(), value.clone())).collect());
+    cluster.variables = BackEndVariables(wanted.map(|(name, value)| (name.clone(), value.clone())).collect());
     cluster.is_enabled = cluster.database.is_some();
     match (cluster.is_enabled, &cluster.bucket) {
         (false, None) => return Ok(()),

@@ -6,7 +6,7 @@ use std::path::Path;
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
 /// Gives UTF-8 as the input arrives. It fails with [`io::ErrorKind::InvalidData`] after the last valid character.
-pub struct DecodedText<R> {
+pub struct Utf8Reader<R> {
     input: R,
     decoder: Decoder,
     text: Cursor<String>,
@@ -20,7 +20,7 @@ enum Next {
     Invalid(&'static str),
 }
 
-impl<R: BufRead> DecodedText<R> {
+impl<R: BufRead> Utf8Reader<R> {
     pub fn new(input: R) -> Self {
         Self { input, decoder: UTF_8.new_decoder(), text: Cursor::default(), after_text: Next::More }
     }
@@ -47,7 +47,7 @@ impl<R: BufRead> DecodedText<R> {
     }
 }
 
-impl<R: BufRead> Read for DecodedText<R> {
+impl<R: BufRead> Read for Utf8Reader<R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         while self.text.fill_buf()?.is_empty() {
             match self.after_text {
@@ -68,7 +68,7 @@ pub(super) fn read(path: &Path) -> io::Result<String> {
 
 pub(super) fn decode(bytes: &[u8]) -> Result<String, String> {
     let mut text = String::new();
-    match DecodedText::new(bytes).read_to_string(&mut text) {
+    match Utf8Reader::new(bytes).read_to_string(&mut text) {
         Ok(_) => Ok(text),
         Err(error) => Err(format!("line {}: {error}", text.matches('\n').count() + 1)),
     }
@@ -90,7 +90,7 @@ mod tests {
         let utf_16 = |unit: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(unit).collect::<Vec<_>>();
         for bytes in [text.into(), marked.clone().into(), utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes)] {
             let trickle = io::BufReader::with_capacity(1, bytes.as_slice());
-            assert_eq!(io::read_to_string(DecodedText::new(trickle)).unwrap(), text);
+            assert_eq!(io::read_to_string(Utf8Reader::new(trickle)).unwrap(), text);
         }
     }
 }

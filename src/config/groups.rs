@@ -1,6 +1,6 @@
 //! The settings of groups, as the engine takes them.
 
-use oncelog_engine::group::consumer::{ConsumerAssignor, ConsumerPolicy, ProtocolMigration};
+use oncelog_engine::group::consumer::{ConsumerAssignor, ConsumerGroupPolicy, ProtocolMigration};
 use oncelog_engine::group::{ConfigBound, GroupConfig, GroupTuning, GroupType, StreamsTuning};
 
 use super::{Groups, MigrationPolicy};
@@ -103,9 +103,9 @@ impl Groups {
     }
 
     /// An empty list of assignors counts as the default.
-    pub fn policy(&self) -> ConsumerPolicy {
+    pub fn policy(&self) -> ConsumerGroupPolicy {
         let first = self.consumer_assignors.first().and_then(|name| ConsumerAssignor::named(name));
-        ConsumerPolicy {
+        ConsumerGroupPolicy {
             assignor: first.unwrap_or_default(),
             has_no_other_assignor: self.consumer_assignors.len() == 1,
             migration: match self.consumer_migration_policy {

@@ -3,7 +3,7 @@
 use figment::value::Value;
 
 use oncelog_engine::SortedMap;
-use oncelog_engine::catalog::BrokerLevels;
+use oncelog_engine::catalog::BrokerConfigLevels;
 
 use super::accepts::plain;
 use super::settings::SETTINGS;
@@ -132,13 +132,13 @@ impl Config {
 
     /// Returns the broker's settings under Kafka's names. Only explicit settings are reported as set, because tools
     /// copy those.
-    pub fn broker_levels(&self) -> BrokerLevels {
+    pub fn broker_levels(&self) -> BrokerConfigLevels {
         let set = self.properties().into_iter().filter(|property| property.set || property.name == "log.dirs");
         let mut configured: SortedMap<_, _> = set.map(|property| (property.name.to_owned(), property.value)).collect();
         // Kafka has no such property, so no variable sets it, and it is reported only if it has an effect.
         if self.topics.isolation_level == IsolationLevel::ReadCommitted {
             configured.insert("log.isolation.level".to_owned(), self.topics.isolation_level.as_str().to_owned());
         }
-        BrokerLevels { configured, ..BrokerLevels::default() }
+        BrokerConfigLevels { configured, ..BrokerConfigLevels::default() }
     }
 }

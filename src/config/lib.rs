@@ -80,15 +80,15 @@ pub use accepts::is_level;
 pub use acls::DeclaredAcl;
 pub use address::{AdvertisedAddress, HostPort};
 pub use build_facts::BuildFacts;
-pub use cluster::ServiceVariables;
+pub use cluster::BackEndVariables;
 pub use console::ConsoleBind;
 pub use declared::DeclaredTopic;
-pub use encoding::DecodedText;
+pub use encoding::Utf8Reader;
 pub use flags::ConfigFlags;
 pub use kafka_names::KafkaProperty;
-pub use lifetimes::LifetimeSettings;
+pub use lifetimes::RetentionSettings;
 pub use listeners::{ListenerConfig, ListenerConfigs, ListenerName};
-pub use memory::{AvailableMemory, MemorySource};
+pub use memory::{AvailableMemory, MemoryLimitSource};
 pub use registry::SchemaRegistry;
 pub use secret::{Secret, hide_url_secrets};
 pub use security::{
@@ -99,7 +99,7 @@ pub use sources::{Environment, ValueOrigin};
 pub use syntax::certificate_host;
 pub use temporary::UNDER_RUN;
 pub use traces::{CollectorEndpoint, Ratio};
-pub use transactions::PrefixTimeout;
+pub use transactions::IdPrefixTimeout;
 pub use users::DeclaredUser;
 
 /// A configuration error, as one sentence that includes the fix.

@@ -6,10 +6,10 @@ use oncelog_engine::SortedMap;
 use super::Config;
 
 /// The values by the setting's key, in the form that the members of a cluster publish.
-pub type LifetimeSettings = SortedMap<String, String>;
+pub type RetentionSettings = SortedMap<String, String>;
 
 impl Config {
-    pub fn lifetimes(&self) -> LifetimeSettings {
+    pub fn lifetimes(&self) -> RetentionSettings {
         let Self { topics, cluster, .. } = self;
         let values = [
             ("topics.cleanup_policy", format!("[{}]", topics.cleanup_policy)),
@@ -28,7 +28,7 @@ impl Config {
 
     /// # Errors
     /// A sentence with the remedy, if a setting is left out whose default keeps less than the value `in_force`.
-    pub fn check_lifetimes(&self, in_force: &LifetimeSettings) -> Result<(), String> {
+    pub fn check_lifetimes(&self, in_force: &RetentionSettings) -> Result<(), String> {
         let lowered = self.lifetimes().into_iter().filter_map(|(key, default)| {
             let before = in_force.get(&key).filter(|before| length(&default) < length(before))?;
             let [before, default] = [before, &default].map(|value| value.replace(['[', ']'], "\""));
@@ -118,7 +118,7 @@ mod tests {
             ("cluster.history_ms", "86400001", true),
         ] {
             let mut config = of_cluster();
-            let in_force = LifetimeSettings::from_iter([(key.to_owned(), before.to_owned())]);
+            let in_force = RetentionSettings::from_iter([(key.to_owned(), before.to_owned())]);
             assert_eq!(config.check_lifetimes(&in_force).is_err_and(|why| why.contains(key)), is_lowered, "{key}");
             config.given.insert(key);
             assert_eq!(config.check_lifetimes(&in_force), Ok(()), "{key}");

@@ -6,17 +6,17 @@ type Files<'a> = &'a dyn Fn(&str) -> Option<String>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AvailableMemory {
     pub bytes: i64,
-    pub source: MemorySource,
+    pub source: MemoryLimitSource,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum MemorySource {
+pub enum MemoryLimitSource {
     /// The cgroup of a container or of a systemd unit.
     Container,
     Machine,
 }
 
-impl MemorySource {
+impl MemoryLimitSource {
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Container => "container",
@@ -31,8 +31,8 @@ pub(super) fn available(files: Files<'_>) -> Option<AvailableMemory> {
     let machine = machine(&files("/proc/meminfo")?)?;
     let container = container(files).filter(|bytes| *bytes < machine);
     Some(match container {
-        Some(bytes) => AvailableMemory { bytes, source: MemorySource::Container },
-        None => AvailableMemory { bytes: machine, source: MemorySource::Machine },
+        Some(bytes) => AvailableMemory { bytes, source: MemoryLimitSource::Container },
+        None => AvailableMemory { bytes: machine, source: MemoryLimitSource::Machine },
     })
 }
 

@@ -13,8 +13,8 @@ use super::security::TLS_VERSIONS;
 use super::syntax::Syntax;
 use super::table::{choices, settings};
 use super::{
-    CollectorEndpoint, ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, HostPort, ListenerConfigs, OAuthConfig,
-    PrefixTimeout, Ratio, SchemaRegistry, Secret, ServiceVariables, TlsConfig,
+    BackEndVariables, CollectorEndpoint, ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, HostPort,
+    IdPrefixTimeout, ListenerConfigs, OAuthConfig, Ratio, SchemaRegistry, Secret, TlsConfig,
 };
 
 /// Kafka's clients carry durations and sizes as 32-bit numbers.
@@ -248,7 +248,7 @@ settings! {
             is_enabled: bool,
             /// The URL of the database.
             database: Option<Secret>,
-            variables: ServiceVariables,
+            variables: BackEndVariables,
             node_id: i32,
             bind: HostPort,
             advertised: super::AdvertisedAddress,
@@ -321,7 +321,7 @@ settings! {
             "transaction protocols that clients may use; 1: the classic protocol; 2: also the protocol of KIP-890";
         max_timeout_ms: i64, ms(1, INT), kafka "transaction.max.timeout.ms",
             "maximum transaction.timeout.ms that a producer may request";
-        max_timeout_ms_by_prefix: Vec<PrefixTimeout> = "", Parsed(Syntax::PrefixTimeouts),
+        max_timeout_ms_by_prefix: Vec<IdPrefixTimeout> = "", Parsed(Syntax::PrefixTimeouts),
             "overrides transactions.max_timeout_ms for transactional ids with a given prefix; the longest matching prefix applies";
         // An unused transactional id expires after this time (T-612).
         id_expiration_ms: i64, ms(1, YEARS), kafka "transactional.id.expiration.ms",

@@ -13,7 +13,7 @@ use super::encoding;
 use super::flags::ConfigFlags;
 use super::kafka_env::Vars;
 use super::kafka_security::RequestedSecurity;
-use super::memory::{AvailableMemory, MemorySource, available};
+use super::memory::{AvailableMemory, MemoryLimitSource, available};
 use super::table::{find, variable};
 use super::{ConfigError, defaults, home, kafka_env, kafka_file, listeners, nearest, otel_env};
 
@@ -55,7 +55,7 @@ pub enum ValueOrigin {
     /// The built-in default.
     Default,
     /// The memory limit detected from the container or machine.
-    Detected(MemorySource),
+    Detected(MemoryLimitSource),
     /// A share of `memory.limit_bytes`.
     Share,
     /// An image's defaults file.

@@ -10,13 +10,13 @@ use super::{IsolationLevel, Topics, Transactions};
 
 /// The longest timeout for the transactional ids that begin with `prefix`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PrefixTimeout {
+pub struct IdPrefixTimeout {
     pub prefix: String,
     pub max_ms: i32,
 }
 
-pub(super) fn prefix_timeouts(value: &Value) -> Result<Vec<PrefixTimeout>, String> {
-    let mut all: Vec<PrefixTimeout> = Vec::new();
+pub(super) fn prefix_timeouts(value: &Value) -> Result<Vec<IdPrefixTimeout>, String> {
+    let mut all: Vec<IdPrefixTimeout> = Vec::new();
     for item in list(value, ',')? {
         let read = item.rsplit_once(':').and_then(|(prefix, max_ms)| Some((prefix, max_ms.trim().parse().ok()?)));
         let Some((prefix, max_ms @ 1..)) = read.filter(|(prefix, _)| !prefix.is_empty()) else {
@@ -25,7 +25,7 @@ pub(super) fn prefix_timeouts(value: &Value) -> Result<Vec<PrefixTimeout>, Strin
         if all.iter().any(|earlier| earlier.prefix == prefix) {
             return Err(format!("it has the prefix {prefix:?} twice"));
         }
-        all.push(PrefixTimeout { prefix: prefix.to_owned(), max_ms });
+        all.push(IdPrefixTimeout { prefix: prefix.to_owned(), max_ms });
     }
     Ok(all)
 }

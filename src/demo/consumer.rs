@@ -6,8 +6,8 @@ use tokio::time::{Instant, sleep};
 
 use oncelog_client::codes::OFFSET_OUT_OF_RANGE;
 use oncelog_client::{
-    ClientError, ClusterClient, GroupMembership, Isolation, OffsetSpec, PartitionName, PartitionRead, ReadSessions,
-    must_rejoin,
+    ClientError, ClientFetchSessions, ClusterClient, GroupMembership, Isolation, OffsetSpec, PartitionName,
+    PartitionRead, must_rejoin,
 };
 use oncelog_engine::SortedMap;
 
@@ -23,7 +23,7 @@ pub(super) struct GroupConsumer {
     member: Option<GroupMembership>,
     /// The next offset to fetch in each assigned partition.
     positions: SortedMap<PartitionName, i64>,
-    session: ReadSessions,
+    session: ClientFetchSessions,
     last_heartbeat: Instant,
 }
 
@@ -42,7 +42,7 @@ impl GroupConsumer {
             isolation,
             member: None,
             positions: SortedMap::new(),
-            session: ReadSessions::default(),
+            session: ClientFetchSessions::default(),
             last_heartbeat: Instant::now(),
         })
     }

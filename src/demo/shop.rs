@@ -9,7 +9,9 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 use tokio::task::JoinSet;
 
-use oncelog_client::{ClientError, Isolation, KafkaProducer, PartitionName, PartitionRead, RecordToWrite, must_rejoin};
+use oncelog_client::{
+    ClientError, Isolation, KafkaProducer, PartitionName, PartitionRead, UnencodedRecord, must_rejoin,
+};
 
 use super::consumer::GroupConsumer;
 use super::forever;
@@ -40,9 +42,9 @@ pub(super) fn spawn_all(workload: &Arc<Workload>, tasks: &mut JoinSet<()>) {
 }
 
 /// Its trace id is not sampled, so it starts no span.
-fn order(name: String, cents: usize) -> RecordToWrite {
+fn order(name: String, cents: usize) -> UnencodedRecord {
     let traceparent = format!("00-{}-0000000000000001-00", uuid::Uuid::new_v4().simple());
-    RecordToWrite {
+    UnencodedRecord {
         value: Some(format!("{{\"order\":\"{name}\",\"cents\":{cents}}}").into_bytes()),
         key: Some(name.into_bytes()),
         headers: vec![(b"traceparent".to_vec(), Some(traceparent.into_bytes()))],
@@ -51,7 +53,7 @@ fn order(name: String, cents: usize) -> RecordToWrite {
 }
 
 /// Returns each record with its key and its headers, and with its place in this field of its value.
-fn results_of(reads: &[PartitionRead], field: &str) -> Result<Vec<RecordToWrite>, ClientError> {
+fn results_of(reads: &[PartitionRead], field: &str) -> Result<Vec<UnencodedRecord>, ClientError> {
     let mut results = Vec::new();
     for read in reads {
         for batch in read.batches() {
@@ -60,7 +62,7 @@ fn results_of(reads: &[PartitionRead], field: &str) -> Result<Vec<RecordToWrite>
                 let mut value: Map<String, Value> =
                     serde_json::from_slice(record.value.unwrap_or_default()).unwrap_or_default();
                 value.insert(field.to_owned(), format!("{}-{}", read.part.index, record.offset).into());
-                results.push(RecordToWrite {
+                results.push(UnencodedRecord {
                     key: record.key.map(<[u8]>::to_vec),
                     value: Some(Value::from(value).to_string().into_bytes()),
                     headers: record.headers().map(|(name, value)| (name.to_vec(), value.map(<[u8]>::to_vec))).collect(),

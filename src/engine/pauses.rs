@@ -32,7 +32,7 @@ pub struct BrokerPause {
 }
 
 #[derive(Debug, Default)]
-pub struct ServingClock {
+pub struct PauseFreeClock {
     /// How far serving time lags behind monotonic time.
     paused_ms: i64,
     observed_mono_ms: i64,
@@ -40,7 +40,7 @@ pub struct ServingClock {
     pause: Option<BrokerStall>,
 }
 
-impl ServingClock {
+impl PauseFreeClock {
     /// Takes the stalls that have lasted until `mono_ms`, of which the first long one is blamed. Returns the pause that has
     /// ended since the last call, if any.
     pub fn observe(&mut self, mono_ms: i64, stalls: impl IntoIterator<Item = BrokerStall>) -> Option<BrokerPause> {
@@ -116,7 +116,7 @@ mod tests {
             ),
         ];
         for (what, rows) in histories {
-            let mut clock = ServingClock::default();
+            let mut clock = PauseFreeClock::default();
             for &(mono_ms, stalls, serving_ms, pause) in rows {
                 let stalls = stalls.iter().map(|&(cause, since_mono_ms)| BrokerStall { cause, since_mono_ms });
                 let ended = clock.observe(mono_ms, stalls).map(|pause| (pause.cause, pause.duration_ms));

@@ -34,7 +34,7 @@
 //! | aiokafka | Tested 0.14.0 | None known | Without a leader, FindCoordinator gets an error instead of a closed connection | `broker/api/routing.rs` |
 //! | aiokafka | Tested 0.14.0 | None known | The probe has another error code before TxnOffsetCommit 3, and aborts the transaction at version 0 | `wire/codes.rs`, `broker/api/txn_offset_commit.rs` |
 
-use crate::txn::late::ClientStyle;
+use crate::txn::late::ClientRetryStyle;
 
 /// The software name of franz-go in ApiVersions.
 pub const FRANZ_GO: &str = "kgo";
@@ -55,11 +55,11 @@ pub fn is_librdkafka(name: &str, version: &str) -> bool {
 }
 
 /// Returns what that client does with a batch that has had no response.
-pub fn batch_style(name: &str, version: &str) -> ClientStyle {
+pub fn batch_style(name: &str, version: &str) -> ClientRetryStyle {
     match name {
-        FRANZ_GO => ClientStyle::KeepsBatches,
-        _ if is_librdkafka(name, version) => ClientStyle::ReusesSequences,
-        _ => ClientStyle::Pipelined,
+        FRANZ_GO => ClientRetryStyle::KeepsBatches,
+        _ if is_librdkafka(name, version) => ClientRetryStyle::ReusesSequences,
+        _ => ClientRetryStyle::Pipelined,
     }
 }
 

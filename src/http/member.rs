@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 use oncelog_auth::tls::TlsServer;
 use oncelog_broker::net::tunnel::{
-    HttpClient, HttpPort, HttpTunnel, LeaderTunnel, ReachedLeader, TunnelDialer, TunnelHello,
+    HttpPort, HttpTunnel, LeaderTunnel, ReachedLeader, TunnelDialer, TunnelHello, TunneledHttpPeer,
 };
 use oncelog_config::{ClientAuth, Config};
 use oncelog_runtime::cluster::{CurrentLeader, LoginMethod};
@@ -105,7 +105,7 @@ impl MemberPorts {
 
     /// Serves the requests that followers forward to this broker.
     pub fn tunnels(self: Arc<Self>, stop: watch::Receiver<bool>) -> HttpTunnel {
-        Box::new(move |stream, HttpClient { port, address, certificate, has_local_token }| {
+        Box::new(move |stream, TunneledHttpPeer { port, address, certificate, has_local_token }| {
             let ports = Arc::clone(&self);
             let remote = Remote { address, certificate, has_local_token };
             let route = move |request| Arc::clone(&ports).route(port, request, remote.clone());
@@ -192,7 +192,8 @@ impl MemberPorts {
         let deadline = TunnelDialer::deadline();
         while Instant::now() < deadline {
             let sent = vouched(self.dialer.membership.lead());
-            let hello = TunnelHello::Http(HttpClient { port, address, certificate: sent.clone(), has_local_token });
+            let hello =
+                TunnelHello::Http(TunneledHttpPeer { port, address, certificate: sent.clone(), has_local_token });
             let tunnel = match self.dialer.reach(&hello, deadline).await? {
                 ReachedLeader::Leader(tunnel) if sent != vouched(tunnel.lead) => continue,
                 ReachedLeader::Leader(tunnel) => tunnel,

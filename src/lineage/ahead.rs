@@ -74,17 +74,17 @@ impl MarksAhead {
 
 #[cfg(test)]
 mod tests {
-    use oncelog_engine::batch::build::{BatchToWrite, RecordToWrite};
+    use oncelog_engine::batch::build::{UnencodedBatch, UnencodedRecord};
 
     use super::*;
 
     fn batch(records: usize) -> Vec<u8> {
         let record = |number: usize| {
             let key = Some(number.to_string().into_bytes());
-            RecordToWrite { key, value: None, headers: Vec::new(), timestamp_ms: None }
+            UnencodedRecord { key, value: None, headers: Vec::new(), timestamp_ms: None }
         };
-        let records: Vec<RecordToWrite> = (0..records).map(record).collect();
-        BatchToWrite { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records }.encode().unwrap().to_vec()
+        let records: Vec<UnencodedRecord> = (0..records).map(record).collect();
+        UnencodedBatch { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records }.encode().unwrap().to_vec()
     }
 
     fn read(ahead: &mut MarksAhead, partition: i32, batch: &[u8], offsets: Range<Offset>) -> Option<Vec<Seen>> {

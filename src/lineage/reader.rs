@@ -5,7 +5,7 @@ use std::ops::{ControlFlow, Range};
 use bytes::Bytes;
 
 use oncelog_client::codes::{KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION};
-use oncelog_client::history::{ReadProgress, SpanReader, WantedOffsets};
+use oncelog_client::history::{OffsetSpanReader, ReadProgress, WantedOffsets};
 use oncelog_client::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::batch::contents::{BatchContents, StoredRecord};
 use oncelog_engine::batch::{BatchHeader, RecordsError};
@@ -25,7 +25,7 @@ type VisitBatch<'a> = dyn FnMut(&BatchHeader, &Bytes, &mut Range<Offset>) -> Res
 
 pub struct Reader {
     pub(crate) cluster: ClusterClient,
-    spans: SpanReader,
+    spans: OffsetSpanReader,
     max_batch_bytes: usize,
     /// The most records that are held for one purpose.
     pub(crate) max_records: usize,
@@ -39,7 +39,7 @@ impl Reader {
     pub fn new(cluster: ClusterClient, memory_bytes: usize) -> Self {
         Self {
             cluster,
-            spans: SpanReader::new(memory_bytes / 8),
+            spans: OffsetSpanReader::new(memory_bytes / 8),
             max_batch_bytes: memory_bytes / 2,
             max_records: memory_bytes / 4 / RECORD_BYTES,
             unreadable: SortedMap::new(),

@@ -69,7 +69,7 @@ pub use services::ServiceGauges;
 pub use storage::{DiskGauges, LogSizes};
 pub use topics::StableLag;
 pub use traffic::TopicTraffic;
-pub use transactions::{HeldBack, LostCommits, OpenTransactions};
+pub use transactions::{HeldBackGauges, LostCommitGauges, OpenTxnGauges};
 
 use by_group::ByGroup;
 use cluster::Cluster;

@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec};
 
 use oncelog_engine::GroupId;
-use oncelog_engine::group::streams::{NotReady, TaskCounts, TaskRole};
+use oncelog_engine::group::streams::{TaskCounts, TaskRole, TopologyNotReady};
 
 use super::Metrics;
 use super::groups::is_label;
@@ -49,7 +49,7 @@ impl Streams {
             self.tasks.get_metric_with_label_values(&[group, role.name()])?.add(tasks as f64);
         }
         self.standby_lag.get_metric_with_label_values(&[group])?.add(counts.standby_lag as f64);
-        for reason in NotReady::REASONS {
+        for reason in TopologyNotReady::REASONS {
             let applies = f64::from(u8::from(counts.not_ready == Some(reason)));
             self.not_ready.get_metric_with_label_values(&[group, reason])?.add(applies);
         }

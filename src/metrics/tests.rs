@@ -182,12 +182,15 @@ fn each_measurement_updates_its_series() {
         (|m| m.started(Duration::ZERO, 1_000), "oncelog_start_time_seconds"),
         (|m| m.set_catalog(1, 0), "oncelog_topics"),
         (|m| m.set_catalog(0, 1), "oncelog_partitions"),
-        (|m| m.set_held_back(&HeldBack { partitions: 1, ..HeldBack::default() }), "oncelog_partitions_held_back"),
         (
-            |m| m.set_held_back(&HeldBack { late: 1, ..HeldBack::default() }),
+            |m| m.set_held_back(&HeldBackGauges { partitions: 1, ..HeldBackGauges::default() }),
+            "oncelog_partitions_held_back",
+        ),
+        (
+            |m| m.set_held_back(&HeldBackGauges { late: 1, ..HeldBackGauges::default() }),
             "oncelog_partitions_with_late_transactions",
         ),
-        (|m| m.set_held_back(&HeldBack { producers: 1, ..HeldBack::default() }), "oncelog_producer_ids"),
+        (|m| m.set_held_back(&HeldBackGauges { producers: 1, ..HeldBackGauges::default() }), "oncelog_producer_ids"),
         (|m| m.set_log_sizes(&LogSizes { bytes: 1, ..LogSizes::default() }), "oncelog_log_bytes"),
         (|m| m.set_log_sizes(&LogSizes { segments: 1, ..LogSizes::default() }), "oncelog_log_segments"),
         (
@@ -227,7 +230,7 @@ fn each_measurement_updates_its_series() {
 fn open_transaction_gauges_reset_when_none_is_open() {
     let metrics = metrics();
     let (oldest_start_ms, oldest_age_ms) = (Some(1_700_000_000_500), 2_500);
-    metrics.set_open(&OpenTransactions {
+    metrics.set_open(&OpenTxnGauges {
         markers_pending: 2,
         oldest_marker_ms: 250,
         oldest_start_ms,
@@ -243,7 +246,7 @@ fn open_transaction_gauges_reset_when_none_is_open() {
     ] {
         assert_eq!(open.get(name), Some(&want), "{name}");
     }
-    metrics.set_open(&OpenTransactions { oldest_age_ms: 77, ..Default::default() });
+    metrics.set_open(&OpenTxnGauges { oldest_age_ms: 77, ..Default::default() });
     let over = series(&metrics);
     assert_eq!(over.get("oncelog_transaction_open_age_seconds_max"), Some(&0.0));
     assert_eq!(over.get("oncelog_transaction_oldest_open_start_timestamp_seconds"), Some(&0.0));

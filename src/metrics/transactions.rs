@@ -60,7 +60,7 @@ pub(super) struct Producers {
 
 /// The gauge values read from the coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct OpenTransactions {
+pub struct OpenTxnGauges {
     /// When the oldest open transaction began, in wall-clock milliseconds; `None` when none is open.
     pub oldest_start_ms: Option<i64>,
     /// How long it has been open, in milliseconds.
@@ -79,7 +79,7 @@ pub struct OpenTransactions {
 
 /// The lost commits that are neither replayed nor dismissed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct LostCommits {
+pub struct LostCommitGauges {
     pub count: u64,
     pub newest_wall_ms: Option<i64>,
     /// The memory of them, and of the other transactions that are kept after a timeout.
@@ -88,7 +88,7 @@ pub struct LostCommits {
 
 /// The gauge values read from the partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct HeldBack {
+pub struct HeldBackGauges {
     /// Partitions whose last stable offset is below their high watermark.
     pub partitions: u64,
     /// Partitions with a transaction that is older than the maximum timeout (KIP-664).
@@ -180,7 +180,7 @@ impl Metrics {
         }
     }
 
-    pub fn set_open(&self, open: &OpenTransactions) {
+    pub fn set_open(&self, open: &OpenTxnGauges) {
         let gauges = &self.transactions;
         gauges.open_since.set(open.oldest_start_ms.map_or(0.0, seconds));
         gauges.open_age.set(open.oldest_start_ms.map_or(0.0, |_| seconds(open.oldest_age_ms)));
@@ -200,7 +200,7 @@ impl Metrics {
         self.transactions.evictions.inc();
     }
 
-    pub fn set_lost_commits(&self, lost: &LostCommits) {
+    pub fn set_lost_commits(&self, lost: &LostCommitGauges) {
         self.transactions.lost_commits.set(count(lost.count));
         self.transactions.newest_lost.set(lost.newest_wall_ms.map_or(0.0, seconds));
         self.transactions.unfinished_bytes.set(count(lost.kept_bytes));
@@ -223,7 +223,7 @@ impl Metrics {
         self.transactions.long_timeout_used.set(share);
     }
 
-    pub fn set_held_back(&self, held: &HeldBack) {
+    pub fn set_held_back(&self, held: &HeldBackGauges) {
         self.transactions.held_back.set(count(held.partitions));
         self.transactions.late.set(count(held.late));
         self.producers.producer_ids.set(count(held.producers));

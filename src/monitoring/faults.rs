@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncelog_admin_api::{FaultView, FoundOffset, ProbeFinding, ProbeFindingKind, ProbeReport};
+use oncelog_admin_api::{FaultView, ProbeFinding, ProbeFindingKind, ProbeReport, ProbedOffset};
 use oncelog_engine::group::GroupType;
 use oncelog_engine::probe::{AbortProbe, ProbeTrial, ProbeVerdict, SentOffset};
 use oncelog_engine::{GroupId, Now, Refusal};
@@ -101,7 +101,7 @@ fn finding(
         Some(client_id) => format!("group {group:?} (client {client_id:?})"),
         None => format!("group {group:?}"),
     };
-    let found = |sent: &SentOffset| FoundOffset {
+    let found = |sent: &SentOffset| ProbedOffset {
         topic: sent.topic.to_string(),
         partition: sent.index,
         offset: sent.offset,

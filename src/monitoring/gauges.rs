@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use oncelog_engine::{Offset, PartitionId, SortedMap, TopicName};
 use oncelog_metrics::{
-    GroupState, HeldBack, InvariantLabel, LogSizes, LostCommits, OpenTransactions, StableLag, TransactionState,
+    GroupState, HeldBackGauges, InvariantLabel, LogSizes, LostCommitGauges, OpenTxnGauges, StableLag, TransactionState,
 };
 use oncelog_runtime::messages::CoordinatorGauges;
 use oncelog_runtime::owners::partition::published::{Availability, PartitionView, held_ms, holds_back};
@@ -19,7 +19,7 @@ const LATE_GRACE_MS: i64 = 300_000;
 #[derive(Default)]
 struct PartitionTotals {
     lags: SortedMap<TopicName, StableLag>,
-    held: HeldBack,
+    held: HeldBackGauges,
     sizes: LogSizes,
 }
 
@@ -160,7 +160,7 @@ impl BrokerMonitor {
         let counts: Vec<(TransactionState, i64)> =
             states.into_iter().zip(gauges.txns.iter().map(|count| signed(*count))).collect();
         metrics.set_transactions(&counts);
-        metrics.set_open(&OpenTransactions {
+        metrics.set_open(&OpenTxnGauges {
             oldest_start_ms: gauges.oldest_open_wall_ms,
             oldest_age_ms: gauges.oldest_open_age_ms,
             markers_pending: gauges.markers_pending,
@@ -171,7 +171,7 @@ impl BrokerMonitor {
         });
         metrics.set_waiting_history_bytes(gauges.waiting_history_bytes);
         metrics.set_long_timeout_used(gauges.long_timeout_used);
-        metrics.set_lost_commits(&LostCommits {
+        metrics.set_lost_commits(&LostCommitGauges {
             count: gauges.lost_commits,
             newest_wall_ms: gauges.newest_lost_wall_ms,
             kept_bytes: gauges.unfinished_bytes,

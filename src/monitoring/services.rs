@@ -19,7 +19,7 @@ use oncelog_metrics::{SampledPart, ServiceGauges};
 use oncelog_runtime::broker::group_lags::{READ_BUDGET, lag_with_age};
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::owners::partition::readable::ReadableLog;
-use oncelog_runtime::reading::next_record::NextRecord;
+use oncelog_runtime::reading::next_record::NextRecordSearch;
 use oncelog_runtime::waiting::futures::blocking;
 
 use super::BrokerMonitor;
@@ -43,7 +43,7 @@ pub(super) struct ServiceWatch {
     mono_ms: i64,
 }
 
-type Searches = SortedMap<Offset, NextRecord>;
+type Searches = SortedMap<Offset, NextRecordSearch>;
 
 #[derive(Default)]
 struct WatchedGroup {
@@ -176,7 +176,7 @@ impl BrokerMonitor {
             };
             let SampledPartition { ends, is_held_long, log, earlier, searches, .. } = place;
             let lag = lag_with_age(group.group_type, ends, seen, *is_held_long, now.wall_ms, &mut |unread| {
-                let known = || earlier.get(&unread.start).copied().unwrap_or(NextRecord::at(unread.start));
+                let known = || earlier.get(&unread.start).copied().unwrap_or(NextRecordSearch::at(unread.start));
                 let next = searches.entry(unread.start).or_insert_with(known);
                 log.iter().for_each(|log| self.broker.search_next(log, next, unread.end, deadline));
                 *next

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use oncelog_admin_api::{
-    AbortCause, BlockedPartition, BlockingTxn, ListPage, PastAbort, TakenOver, TopicPartition, TxnClientView, TxnView,
+    AbortCause, BlockedPartition, BlockingTxn, IdTakeoverView, ListPage, PastAbort, TopicPartition, TxnClientView,
+    TxnView,
 };
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Catalog;
@@ -11,7 +12,7 @@ use oncelog_engine::coordinator::clients::{LastAbort, LastClient};
 use oncelog_engine::coordinator::describe::TxnDescription;
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Now, PartitionId, SortedMap, SortedSet};
-use oncelog_runtime::owners::partition::published::{OldestOpen, PartitionView, held_ms, holds_back};
+use oncelog_runtime::owners::partition::published::{OldestOpenTxn, PartitionView, held_ms, holds_back};
 
 use super::BrokerMonitor;
 
@@ -78,7 +79,7 @@ impl BrokerMonitor {
         Some(ListPage { total, items: items.collect() })
     }
 
-    fn holder(open: OldestOpen, described: Option<&TxnDescription>, now: Now) -> BlockingTxn {
+    fn holder(open: OldestOpenTxn, described: Option<&TxnDescription>, now: Now) -> BlockingTxn {
         let began = described.map(|described| described.started_wall_ms).filter(|began| *began >= 0);
         let started = began.unwrap_or(open.started_wall_ms);
         let deadline = described.and_then(|described| described.deadline_mono_ms);
@@ -114,11 +115,11 @@ fn past_abort(abort: LastAbort, now: Now) -> PastAbort {
     PastAbort { cause, open_ms: abort.open_ms, ago_ms: now.wall_ms.saturating_sub(abort.at_wall_ms).max(0) }
 }
 
-fn taken_over(last: &LastClient) -> Option<TakenOver> {
+fn taken_over(last: &LastClient) -> Option<IdTakeoverView> {
     let taken = last.takeover.as_ref()?;
     let from_client_id = taken.from.client_id.clone();
     let from_address = taken.from.address.clone();
-    Some(TakenOver { from_client_id, from_address, at_unix_ms: taken.at_wall_ms })
+    Some(IdTakeoverView { from_client_id, from_address, at_unix_ms: taken.at_wall_ms })
 }
 
 pub fn named(catalog: &Catalog, part: PartitionId) -> Option<TopicPartition> {

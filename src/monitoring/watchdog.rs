@@ -119,11 +119,11 @@ mod tests {
     use oncelog_config::{Config, HostPort, ListenerName};
     use oncelog_engine::batch::BatchHeader;
     use oncelog_engine::batch::check::TimestampType;
-    use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+    use oncelog_engine::batch::samples::{TestRecord, assemble, encode, header};
     use oncelog_engine::catalog::{CreateTopic, TopicCreator};
     use oncelog_engine::coordinator::unfinished::NumberedTxn;
     use oncelog_engine::txn::TxnAddition;
-    use oncelog_engine::txn::lost::{LostStage, TxnRecords, UnfinishedTxn};
+    use oncelog_engine::txn::lost::{LostCommitStage, TxnRecordRange, UnfinishedTxn};
     use oncelog_engine::{Producer, TransactionalId};
     use oncelog_runtime::broker::{Broker, ValidatedBatch};
     use oncelog_server::{BrokerDependencies, start};
@@ -138,7 +138,7 @@ mod tests {
             base_sequence: 0,
             ..header(1)
         };
-        let bytes = assemble(&written, &encode(&[SampleRecord::default()]));
+        let bytes = assemble(&written, &encode(&[TestRecord::default()]));
         let header = BatchHeader::read(&bytes).unwrap();
         ValidatedBatch {
             protocol: oncelog_engine::partition::TxnProtocol::Classic,
@@ -200,8 +200,8 @@ mod tests {
             aborted_wall_ms: 0,
             has_offsets: false,
             offsets: Vec::new(),
-            parts: vec![(running.broker.catalog().part_id("t", 0).unwrap(), TxnRecords::Unknown)],
-            stage: LostStage::Lost { commit_wall_ms: 0 },
+            parts: vec![(running.broker.catalog().part_id("t", 0).unwrap(), TxnRecordRange::Unknown)],
+            stage: LostCommitStage::Lost { commit_wall_ms: 0 },
         };
         let replay = monitor.replays.begin(&NumberedTxn { number: 1, txn: txn.into() });
         assert_eq!(monitor.log_late(&mut logged), 0, "a replay may take any time");

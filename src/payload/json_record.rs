@@ -8,7 +8,7 @@ use serde::de::{IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
-use oncelog_engine::batch::build::RecordToWrite;
+use oncelog_engine::batch::build::UnencodedRecord;
 
 use super::json::checksum;
 use super::json_line::RecordTxnState;
@@ -18,7 +18,7 @@ type Json = Box<RawValue>;
 
 /// A record with what its source says about it.
 pub struct ParsedRecord {
-    pub record: RecordToWrite,
+    pub record: UnencodedRecord,
     pub partition: Option<i32>,
     /// Where it was read, which decides what its schema ids mean.
     pub topic: Option<String>,
@@ -147,7 +147,7 @@ impl JsonRecordFields {
         let header = |Header { name, value }| Ok((bytes(&name)?, optional(value)?));
         let headers =
             self.headers.into_iter().flat_map(|Headers(all)| all).map(header).collect::<Result<_, String>>()?;
-        let record = RecordToWrite {
+        let record = UnencodedRecord {
             key: optional(self.key)?,
             value: optional(self.value)?,
             headers,

@@ -205,7 +205,7 @@ pub struct ConnectedConsumers(Arc<Mutex<SortedMap<ClientKey, usize>>>);
 
 /// Counts a connection among those of consumers until it is dropped.
 #[derive(Debug)]
-pub struct ConsumerGuard {
+pub struct ConsumerCountGuard {
     consumers: ConnectedConsumers,
     key: ClientKey,
 }
@@ -215,10 +215,10 @@ fn client_key(address: IpAddr, client_id: Option<&str>) -> ClientKey {
 }
 
 impl ConnectedConsumers {
-    pub fn add(&self, address: IpAddr, client_id: Option<&str>) -> ConsumerGuard {
+    pub fn add(&self, address: IpAddr, client_id: Option<&str>) -> ConsumerCountGuard {
         let key = client_key(address, client_id);
         *self.0.lock().entry(key).or_default() += 1;
-        ConsumerGuard { consumers: Self(Arc::clone(&self.0)), key }
+        ConsumerCountGuard { consumers: Self(Arc::clone(&self.0)), key }
     }
 
     pub fn contains(&self, address: IpAddr, client_id: Option<&str>) -> bool {
@@ -226,7 +226,7 @@ impl ConnectedConsumers {
     }
 }
 
-impl Drop for ConsumerGuard {
+impl Drop for ConsumerCountGuard {
     fn drop(&mut self) {
         let mut consumers = self.consumers.0.lock();
         let others = consumers.remove(&self.key).filter(|count| *count > 1);

@@ -4,7 +4,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, S3KeySource};
+use oncelog_backends::bucket::{self, BucketSettings, S3KeySource, S3RequestOptions};
 use oncelog_backends::postgres::{ConnectionString, DatabaseSettings, PostgresDatabase};
 use oncelog_clock::Clock;
 use oncelog_cluster::backend::BucketObjects;
@@ -62,7 +62,7 @@ pub fn open_bucket(settings: &Cluster) -> Result<Arc<dyn BucketObjects>, String>
             BucketCredentials::Instance => S3KeySource::Instance,
         },
         keys_file: settings.bucket_keys_file.as_deref(),
-        policy: BucketPolicy {
+        policy: S3RequestOptions {
             addressing: settings.bucket_addressing,
             deletes: settings.bucket_deletes,
             has_checksums: settings.bucket_checksums,

@@ -2,7 +2,7 @@
 
 use oncelog_config::{Config, DeclaredTopic};
 use oncelog_engine::catalog::{
-    Catalog, CatalogError, CreateTopic, DeclarationPlan, NameCase, TopicDifference, TopicSettings, check_name,
+    Catalog, CatalogError, CreateTopic, DeclaredTopicsPlan, NameCase, TopicDifference, TopicSettings, check_name,
 };
 use oncelog_engine::{Refusal, history};
 use oncelog_runtime::broker::Broker;
@@ -87,8 +87,8 @@ async fn declare_topics(broker: &Broker, topics: &[DeclaredTopic]) -> Result<(),
     Ok(())
 }
 
-async fn apply(broker: &Broker, declared: &DeclarationPlan, validate_only: bool) -> Result<(), StartError> {
-    let DeclarationPlan { create, grow, change, differences: _ } = declared;
+async fn apply(broker: &Broker, declared: &DeclaredTopicsPlan, validate_only: bool) -> Result<(), StartError> {
+    let DeclaredTopicsPlan { create, grow, change, differences: _ } = declared;
     if !create.is_empty() {
         let specs = create.iter().map(|spec| CreateTopic { validate_only, ..spec.clone() }).collect();
         for (name, created) in broker.create_topics(None, specs).await.map_err(failed)? {

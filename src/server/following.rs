@@ -11,7 +11,7 @@ use oncelog_cluster::{ClusterSetup, DatabaseBehind, JoinError, JournalFollower, 
 use oncelog_config::Config;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{
-    BucketProbe, ClusterMembership, MemberContact, WarmingJob, metered_journal, metered_objects,
+    BrokerContact, BucketProbe, ClusterMembership, WarmingJob, metered_journal, metered_objects,
 };
 use oncelog_store::StoreError;
 use oncelog_store::disk::read_file;
@@ -54,7 +54,7 @@ pub(super) struct Member {
     pub(super) clock: Clock,
     pub(super) metrics: Arc<Metrics>,
     pub(super) membership: Arc<ClusterMembership>,
-    pub(super) contact: MemberContact,
+    pub(super) contact: BrokerContact,
     /// Ends the following.
     pub(super) is_leaving: Arc<AtomicBool>,
 }

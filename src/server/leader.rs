@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use oncelog_cluster::{LeaderPace, LeaderWriter, RecordLifetime};
+use oncelog_cluster::{LeaderIntervals, LeaderWriter, RecordRetention};
 use oncelog_config::{Cluster, Config};
 use oncelog_metrics::Metrics;
 use oncelog_runtime::broker::Broker;
@@ -16,7 +16,7 @@ use oncelog_runtime::cluster::{
     NextLeader,
 };
 use oncelog_runtime::scheduler::partitions::PartitionTable;
-use oncelog_runtime::scheduler::router::{OnBroken, Router};
+use oncelog_runtime::scheduler::router::{BrokenStoreHandler, Router};
 use oncelog_store::StoreError;
 
 use super::StartError;
@@ -96,7 +96,7 @@ impl Leader {
         })?;
         let Cluster { checkpoint_interval_ms, lease_ms, .. } = config.cluster;
         let mut bucket_heartbeat =
-            BucketHeartbeat::new(Arc::clone(&leader.leadership), LeaderPace { checkpoint_interval_ms, lease_ms });
+            BucketHeartbeat::new(Arc::clone(&leader.leadership), LeaderIntervals { checkpoint_interval_ms, lease_ms });
         leader.repeat("signs", move |_| Ok(bucket_heartbeat.step()))?;
         leader.repeat("successors", |leadership| Ok(leadership.look_for_successor()))?;
         let emergency_snapshotter = Arc::clone(&leader.emergency_snapshotter);
@@ -112,7 +112,7 @@ impl Leader {
     }
 
     /// Has the confirmed state saved before `on_broken` restarts the process, which empties the cache.
-    pub(super) fn rescuing_before(&self, on_broken: OnBroken) -> OnBroken {
+    pub(super) fn rescuing_before(&self, on_broken: BrokenStoreHandler) -> BrokenStoreHandler {
         let emergency_snapshotter = Arc::downgrade(&self.emergency_snapshotter);
         let writer = Arc::downgrade(self.writer());
         Box::new(move |error| {
@@ -168,7 +168,7 @@ impl Leader {
         let broker = Arc::downgrade(broker);
         self.writer().learn_lifetimes(Box::new(move |topic| {
             let broker = broker.upgrade()?;
-            Some(RecordLifetime::of(&broker.settings_of(broker.catalog().topic(topic)?)))
+            Some(RecordRetention::of(&broker.settings_of(broker.catalog().topic(topic)?)))
         }));
         self.router.get_or_init(|| Arc::downgrade(router));
         self.start_uploads(&router.partitions)?;

@@ -49,7 +49,7 @@ use oncelog_cluster::ClusterTiming;
 use oncelog_config::{Config, ListenerName, OnSyncFailure};
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::scheduler::partitions::ThreadPool;
-use oncelog_runtime::scheduler::router::{OnBroken, Router};
+use oncelog_runtime::scheduler::router::{BrokenStoreHandler, Router};
 use oncelog_runtime::waiting::sleeper::SweepMessage;
 use oncelog_store::StoreError;
 use oncelog_store::dir_lock::DirLock;
@@ -95,7 +95,7 @@ pub struct BrokerDependencies {
     pub wrap_store: TestWrap<Box<dyn CoordinatorStore>>,
     pub wrap_timing: TestWrap<Arc<dyn ClusterTiming>>,
     /// Called after a storage failure that leaves the contents of the disk unknown.
-    pub on_broken: OnBroken,
+    pub on_broken: BrokenStoreHandler,
     pub traces: Option<Arc<BrokerTracer>>,
     /// Replaces the database and the bucket of the settings.
     pub back_ends: Option<BackEnds>,

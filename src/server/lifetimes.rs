@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use oncelog_config::{Config, LifetimeSettings};
+use oncelog_config::{Config, RetentionSettings};
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_store::log::{PROGRESS_FILE, begins_before};
@@ -18,7 +18,7 @@ const OVERDUE_MS: i64 = 86_400_000;
 pub(super) fn check(
     config: &Config,
     recovered: &Recovered,
-    of_last_leader: Option<&LifetimeSettings>,
+    of_last_leader: Option<&RetentionSettings>,
     now_ms: i64,
 ) -> Result<(), StartError> {
     match recovered.owners.state.access().lifetimes().or(of_last_leader) {

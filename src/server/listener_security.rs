@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use oncelog_auth::tls::TlsServer;
-use oncelog_auth::{KeyStatus, SaslAuthenticator, TokenChecker};
+use oncelog_auth::{SaslAuthenticator, TokenChecker, TokenKeyStatus};
 use oncelog_broker::net::{ListenerSasl, ListenerSecurity};
 use oncelog_clock::Clock;
 use oncelog_config::{Config, ListenerConfig, Mechanism, OAuthConfig};
@@ -46,8 +46,8 @@ impl Keys {
         Ok(Self(listeners))
     }
 
-    pub(super) fn status(&self) -> KeyStatus {
-        KeyStatus::of(self.0.iter().filter_map(|it| it.tokens.as_deref()))
+    pub(super) fn status(&self) -> TokenKeyStatus {
+        TokenKeyStatus::of(self.0.iter().filter_map(|it| it.tokens.as_deref()))
     }
 
     /// Returns the security settings of each listener, in the order of `config.listeners`.

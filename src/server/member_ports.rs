@@ -23,7 +23,7 @@ use oncelog_http::console::Console;
 use oncelog_http::member::MemberPorts;
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::cluster::{
-    ClusterMembership, CurrentLeader, Leadership, MemberAddress, MemberContact, RealTiming,
+    BrokerAddress, BrokerContact, ClusterMembership, CurrentLeader, Leadership, RealTiming,
 };
 use oncelog_runtime::events::fencing::ConnectedClients;
 
@@ -62,10 +62,10 @@ fn contact(
     listening: &[(ListenerName, SocketAddr)],
     tunnel_port: u16,
     key: &TunnelKeyPair,
-) -> MemberContact {
-    let address = |HostPort { host, port }| MemberAddress { host, port };
+) -> BrokerContact {
+    let address = |HostPort { host, port }| BrokerAddress { host, port };
     let listeners = sockets::advertised(config, listening).into_iter();
-    MemberContact {
+    BrokerContact {
         rack: config.cluster.rack.clone(),
         listeners: listeners.map(|(name, at)| (name.as_str().to_owned(), address(at))).collect(),
         tunnel: address(config.cluster.advertised.at(tunnel_port)),

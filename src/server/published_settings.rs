@@ -3,7 +3,7 @@
 
 use ring::digest::{SHA256, digest};
 
-use oncelog_cluster::members::settings::{AclStrictness, LoginMethod, MemberSettings};
+use oncelog_cluster::members::settings::{AclStrictness, LoginMethod, PublishedSettings};
 use oncelog_config::{
     ClientAuth, Config, IsolationLevel, JwksLocation, ListenerConfig, Mechanism, OAuthConfig, TlsConfig,
 };
@@ -12,7 +12,7 @@ use oncelog_engine::{SortedMap, SortedSet};
 /// The previous release lacks these, so that its members would always differ.
 const UNPUBLISHED: [&str; 2] = ["topics.max_compaction_lag_ms", "producers.id_expiration_ms"];
 
-pub(super) fn of(config: &Config) -> MemberSettings {
+pub(super) fn of(config: &Config) -> PublishedSettings {
     let strictness = match (config.acl.enabled, config.acl.allow_everyone_if_no_acl_found) {
         (false, _) => AclStrictness::Off,
         (true, true) => AclStrictness::AllowsUnlisted,
@@ -37,7 +37,7 @@ pub(super) fn of(config: &Config) -> MemberSettings {
         });
     }
     logins.extend(config.admin.tls.as_ref().and_then(|tls| by_certificate(LoginMethod::ADMIN_PORT, tls)));
-    MemberSettings { strictness, transaction_version: config.transactions.version, values, logins }
+    PublishedSettings { strictness, transaction_version: config.transactions.version, values, logins }
 }
 
 fn general_values(config: &Config) -> SortedMap<String, String> {
@@ -56,7 +56,7 @@ fn general_values(config: &Config) -> SortedMap<String, String> {
     ];
     // Earlier releases lack these, and do not differ from a broker that has the defaults.
     let is_hiding = topics.isolation_level == IsolationLevel::ReadCommitted;
-    let isolation = is_hiding.then(|| (MemberSettings::ISOLATION, topics.isolation_level.as_str().to_owned()));
+    let isolation = is_hiding.then(|| (PublishedSettings::ISOLATION, topics.isolation_level.as_str().to_owned()));
     let prefixes = &transactions.max_timeout_ms_by_prefix;
     let limits = prefixes.iter().map(|limit| format!("{}:{}", limit.prefix, limit.max_ms));
     let timeouts = (!prefixes.is_empty()).then(|| ("transactions.max_timeout_ms_by_prefix", summary(limits)));

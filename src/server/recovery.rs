@@ -6,7 +6,7 @@ use super::startup::stage;
 use super::{StartError, TestWrap, lifetimes, restart};
 use oncelog_broker::telemetry::BrokerTracer;
 use oncelog_clock::Clock;
-use oncelog_config::{Config, LifetimeSettings};
+use oncelog_config::{Config, RetentionSettings};
 use oncelog_engine::TopicId;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_runtime::events::timelines::TxnTimelines;
@@ -99,7 +99,7 @@ pub(super) struct Recovered {
 pub(super) fn recover(
     inputs: Inputs,
     data_dir: DataDir,
-    of_last_leader: Option<&LifetimeSettings>,
+    of_last_leader: Option<&RetentionSettings>,
 ) -> Result<Recovered, StartError> {
     let Inputs { config, clock, shared, wrap_store, traces, timelines } = inputs;
     let _span = stage(traces.as_ref(), "recover").entered();

@@ -181,14 +181,14 @@ pub(super) fn start(
 
 #[cfg(test)]
 mod tests {
-    use oncelog_cluster::findings::ServerFacts;
+    use oncelog_cluster::findings::PostgresFacts;
     use oncelog_config::Config;
 
     use super::*;
 
     #[test]
     fn only_its_own_setting_excuses_a_database_without_fsync() {
-        let facts = ServerFacts { is_primary: true, has_fsync: false, ..ServerFacts::default() };
+        let facts = PostgresFacts { is_primary: true, has_fsync: false, ..PostgresFacts::default() };
         for (database_replication, database_needs_fsync, finding) in [
             (DatabaseReplication::Storage, true, Some(ServiceFinding::FsyncOff)),
             (DatabaseReplication::Storage, false, None),

@@ -7,12 +7,12 @@ use oncelog_config::{Config, Storage};
 use oncelog_engine::PartitionId;
 use oncelog_engine::catalog::{Catalog, NameCase, ReplicationPolicy, Topic, TopicDefaults};
 use oncelog_engine::coordinator::rows::PartitionRow;
-use oncelog_engine::coordinator::{CoordinatorLimits, JobPortions};
+use oncelog_engine::coordinator::{CoordinatorLimits, WorkPerTurn};
 use oncelog_engine::log::segments::jittered_segment_ms;
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::log::{RetentionLimits, SegmentSettings};
 use oncelog_runtime::messages::{CatalogUpdate, PartitionConfig};
-use oncelog_runtime::owners::partition::load::PartitionSource;
+use oncelog_runtime::owners::partition::load::PartitionOpenArgs;
 use oncelog_runtime::scheduler::partitions::PartitionTable;
 use oncelog_store::disk::Disk;
 use oncelog_store::space::SpaceLimits;
@@ -50,7 +50,7 @@ fn entry_bytes(lease_ms: i64) -> usize {
 
 pub(super) fn coordinator_limits(config: &Config) -> CoordinatorLimits {
     CoordinatorLimits {
-        portions: JobPortions::default(),
+        portions: WorkPerTurn::default(),
         groups: config.groups.max_groups,
         transactional_ids: config.transactions.max_ids,
         acls: config.acl.max_acls,
@@ -81,11 +81,11 @@ impl PartitionSources {
         }
     }
 
-    pub(super) fn of(&self, catalog: &Catalog, row: &PartitionRow) -> Option<PartitionSource> {
+    pub(super) fn of(&self, catalog: &Catalog, row: &PartitionRow) -> Option<PartitionOpenArgs> {
         let topic: &Arc<Topic> = catalog.topic_by_id(row.topic)?;
         let part = topic.part(row.index)?;
         let PartitionConfig { log, timestamp_type, retention } = self.partition_config(topic, part);
-        Some(PartitionSource {
+        Some(PartitionOpenArgs {
             disk: Arc::clone(&self.disk),
             dir: PathBuf::from(partition_dir(topic.name.as_str(), row.index)),
             topic: Arc::clone(topic),

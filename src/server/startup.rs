@@ -47,7 +47,7 @@ use oncelog_runtime::owners::partition::PartitionSettings;
 use oncelog_runtime::recovery::startup;
 use oncelog_runtime::scheduler::inbox::CoordinatorInbox;
 use oncelog_runtime::scheduler::rounds::RoundQueue;
-use oncelog_runtime::scheduler::router::{OnBroken, Router, RouterParts};
+use oncelog_runtime::scheduler::router::{BrokenStoreHandler, Router, RouterParts};
 use oncelog_runtime::scheduler::stalls::StallWatch;
 use oncelog_runtime::{dead_letters, history};
 use oncelog_store::dir_lock::{self, DirLock, LockHolder};
@@ -269,7 +269,7 @@ fn start_owners(
     recovered: Recovered,
     rounds: Arc<RoundQueue>,
     leadership: Option<Arc<Leadership>>,
-    on_broken: OnBroken,
+    on_broken: BrokenStoreHandler,
 ) -> Result<(Threads, Broker), StartError> {
     let Recovered { owners, sources } = recovered;
     let startup::RecoveredState { state, store, settings, partitions, part_settings, boot } = owners;

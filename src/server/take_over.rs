@@ -30,7 +30,7 @@ use oncelog_config::Config;
 use oncelog_runtime::cluster::{CandidacyStep, LeaderCandidate, LogOpening, OpenedLog, read_evidence, transfers};
 use oncelog_runtime::owners::partition::{UnverifiedTotal, recovery_point_bytes_within};
 use oncelog_runtime::recovery::startup::{DataDir, RowStore};
-use oncelog_runtime::scheduler::router::OnBroken;
+use oncelog_runtime::scheduler::router::BrokenStoreHandler;
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::meta::{BootFacts, CacheTrust, DirContents};
@@ -51,7 +51,7 @@ pub(super) async fn take_over(
     inputs: Inputs,
     back_ends: Option<BackEnds>,
     wrap_disk: TestWrap<Arc<dyn Disk>>,
-    on_broken: &OnBroken,
+    on_broken: &BrokenStoreHandler,
 ) -> Result<Option<(Recovered, Leader)>, StartError> {
     let back_ends = back_ends.map_or_else(|| watched_back_ends(&member), Ok)?;
     // The back ends block, which async code must not.

@@ -25,7 +25,7 @@ const VERSION: &str = "0";
 
 /// A read of a log, with all that is needed to repeat it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReadAt {
+pub struct RepeatableRead {
     pub from: Offset,
     pub kind: ReadKind,
 }
@@ -46,7 +46,7 @@ pub enum ReadKind {
     Scrub,
 }
 
-impl ReadAt {
+impl RepeatableRead {
     /// The read of the batch that holds `offset`.
     pub fn batch(offset: Offset) -> Self {
         Self { from: offset, kind: ReadKind::Records { until: offset.saturating_add(1) } }
@@ -56,7 +56,7 @@ impl ReadAt {
 /// A read that has failed. The damage is gone once the same read succeeds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DamageNote {
-    pub read: ReadAt,
+    pub read: RepeatableRead,
     /// Its cause is not stored, because a stored read is repeated whatever the cause.
     pub damage: DataDamage,
 }
@@ -157,7 +157,7 @@ fn from_line(line: &str) -> Option<(PartitionId, DamageNote)> {
         _ => return None,
     };
     let why = if why.is_empty() { format!("damage was found in the partition with id {part}") } else { why.to_owned() };
-    let read = ReadAt { from: from.parse().ok()?, kind };
+    let read = RepeatableRead { from: from.parse().ok()?, kind };
     Some((PartitionId(part.parse().ok()?), DamageNote { read, damage: DataDamage::of_content(why) }))
 }
 
@@ -167,7 +167,7 @@ mod tests {
     use crate::mem_disk::MemDisk;
 
     fn note(kind: ReadKind, why: &str) -> DamageNote {
-        DamageNote { read: ReadAt { from: 7, kind }, damage: DataDamage::of_content(why.to_owned()) }
+        DamageNote { read: RepeatableRead { from: 7, kind }, damage: DataDamage::of_content(why.to_owned()) }
     }
 
     #[test]
@@ -196,7 +196,7 @@ mod tests {
     #[test]
     fn the_longest_file_can_be_read() {
         let disk = MemDisk::default();
-        let read_at = ReadAt { from: Offset::MAX, kind: ReadKind::Time { wanted_ms: i64::MAX } };
+        let read_at = RepeatableRead { from: Offset::MAX, kind: ReadKind::Time { wanted_ms: i64::MAX } };
         let long = DamageNote { read: read_at, damage: DataDamage::of_content("é\n".repeat(300)) };
         let notes = (0..21_000).map(|at| (PartitionId(i64::from(i32::MAX) + at), vec![long.clone()])).collect();
         write(&disk, &notes).unwrap();

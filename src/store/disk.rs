@@ -129,7 +129,7 @@ pub(super) fn write_and_sync(file: &(impl File + ?Sized), bytes: &[u8], pos: u64
 
 /// Who must not open a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ExcludedOutsiders {
+pub enum DeniedFileUsers {
     /// Users who are neither its owner nor in its group.
     Others,
     /// Its group too, unless that may write, as on a volume that is shared through a group.
@@ -180,7 +180,7 @@ pub trait Disk: Send + Sync {
     }
 
     /// Takes all permissions on a file from `outsiders`.
-    fn make_private(&self, _path: &Path, _outsiders: ExcludedOutsiders) -> io::Result<()> {
+    fn make_private(&self, _path: &Path, _outsiders: DeniedFileUsers) -> io::Result<()> {
         Ok(())
     }
 

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use rustix::io::Errno;
 
 use crate::StoreSizes;
-use crate::disk::{Disk, ExcludedOutsiders, File};
+use crate::disk::{DeniedFileUsers, Disk, File};
 
 /// A kind of disk operation that can be made to fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -289,7 +289,7 @@ impl Disk for FaultyDisk {
         self.inner.created_ns(path)
     }
 
-    fn make_private(&self, path: &Path, outsiders: ExcludedOutsiders) -> io::Result<()> {
+    fn make_private(&self, path: &Path, outsiders: DeniedFileUsers) -> io::Result<()> {
         self.inner.make_private(path, outsiders)
     }
 

@@ -71,7 +71,7 @@ pub(crate) const HIDDEN_GAP_SUFFIX: &str = ".hidden";
 
 /// What `oncelog backup` does with a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum InBackup {
+pub enum BackupTreatment {
     /// It is copied as it is. The broker replaces it atomically or not at all.
     Whole,
     /// It grows or depends on the backup point, so the backup has its own rule for it.
@@ -87,50 +87,50 @@ enum Name {
 }
 
 /// The files of the data directory itself. The first row that matches counts.
-const IN_ROOT: &[(Name, InBackup)] = &[
-    (Name::Exact(META), InBackup::ByRule),
-    (Name::Exact(META_WAL), InBackup::ByRule),
+const IN_ROOT: &[(Name, BackupTreatment)] = &[
+    (Name::Exact(META), BackupTreatment::ByRule),
+    (Name::Exact(META_WAL), BackupTreatment::ByRule),
     // SQLite creates these two while it sets a database up, or when another program opens it.
-    (Name::Exact("meta.db-shm"), InBackup::Absent),
-    (Name::Exact("meta.db-journal"), InBackup::Absent),
-    (Name::Matching(is_kept_file), InBackup::Whole),
+    (Name::Exact("meta.db-shm"), BackupTreatment::Absent),
+    (Name::Exact("meta.db-journal"), BackupTreatment::Absent),
+    (Name::Matching(is_kept_file), BackupTreatment::Whole),
     // A running broker has written the journal's contents to the other files too.
-    (Name::Matching(is_journal_file), InBackup::Absent),
-    (Name::Exact(LOCK), InBackup::Absent),
-    (Name::Exact(LOCAL_TOKEN), InBackup::Absent),
-    (Name::Exact(STOPPED), InBackup::Absent),
-    (Name::Exact(THIS_BOOT), InBackup::Absent),
-    (Name::Exact(RESERVE), InBackup::Absent),
-    (Name::Exact(PROBE), InBackup::Absent),
-    (Name::Exact(SCRUB_FILE), InBackup::Absent),
-    (Name::Exact(REPAIR_UNFINISHED), InBackup::Absent),
-    (Name::Exact(IMPORT_UNFINISHED), InBackup::Absent),
+    (Name::Matching(is_journal_file), BackupTreatment::Absent),
+    (Name::Exact(LOCK), BackupTreatment::Absent),
+    (Name::Exact(LOCAL_TOKEN), BackupTreatment::Absent),
+    (Name::Exact(STOPPED), BackupTreatment::Absent),
+    (Name::Exact(THIS_BOOT), BackupTreatment::Absent),
+    (Name::Exact(RESERVE), BackupTreatment::Absent),
+    (Name::Exact(PROBE), BackupTreatment::Absent),
+    (Name::Exact(SCRUB_FILE), BackupTreatment::Absent),
+    (Name::Exact(REPAIR_UNFINISHED), BackupTreatment::Absent),
+    (Name::Exact(IMPORT_UNFINISHED), BackupTreatment::Absent),
 ];
 
 /// The files of a partition's directory.
-const IN_PARTITION: &[(Name, InBackup)] = &[
-    (Name::Matching(is_named_by_offset), InBackup::ByRule),
-    (Name::Exact(COUNTS_FILE), InBackup::ByRule),
-    (Name::Exact(METADATA_FILE), InBackup::Whole),
-    (Name::Exact(EPOCHS_FILE), InBackup::Whole),
-    (Name::Exact(PROGRESS_FILE), InBackup::Whole),
-    (Name::Numbered(PROVEN_END_SUFFIX), InBackup::Whole),
-    (Name::Numbered(SWAP_SUFFIX), InBackup::Whole),
-    (Name::Numbered(OPEN_GAP_SUFFIX), InBackup::Whole),
-    (Name::Numbered(REFUSING_GAP_SUFFIX), InBackup::Whole),
-    (Name::Numbered(HIDDEN_GAP_SUFFIX), InBackup::Whole),
-    (Name::Matching(is_cleaned), InBackup::Absent),
-    (Name::Numbered(TORN_SUFFIX), InBackup::Absent),
-    (Name::Numbered(REMOVED_SUFFIX), InBackup::Absent),
+const IN_PARTITION: &[(Name, BackupTreatment)] = &[
+    (Name::Matching(is_named_by_offset), BackupTreatment::ByRule),
+    (Name::Exact(COUNTS_FILE), BackupTreatment::ByRule),
+    (Name::Exact(METADATA_FILE), BackupTreatment::Whole),
+    (Name::Exact(EPOCHS_FILE), BackupTreatment::Whole),
+    (Name::Exact(PROGRESS_FILE), BackupTreatment::Whole),
+    (Name::Numbered(PROVEN_END_SUFFIX), BackupTreatment::Whole),
+    (Name::Numbered(SWAP_SUFFIX), BackupTreatment::Whole),
+    (Name::Numbered(OPEN_GAP_SUFFIX), BackupTreatment::Whole),
+    (Name::Numbered(REFUSING_GAP_SUFFIX), BackupTreatment::Whole),
+    (Name::Numbered(HIDDEN_GAP_SUFFIX), BackupTreatment::Whole),
+    (Name::Matching(is_cleaned), BackupTreatment::Absent),
+    (Name::Numbered(TORN_SUFFIX), BackupTreatment::Absent),
+    (Name::Numbered(REMOVED_SUFFIX), BackupTreatment::Absent),
 ];
 
 /// Looks up a file of the data directory itself. Returns `None` if oncelog writes no such file.
-pub fn root_file(name: &str) -> Option<InBackup> {
+pub fn root_file(name: &str) -> Option<BackupTreatment> {
     find(IN_ROOT, name)
 }
 
 /// Looks up a file of a partition's directory. Returns `None` if oncelog writes no such file.
-pub fn partition_file(name: &str) -> Option<InBackup> {
+pub fn partition_file(name: &str) -> Option<BackupTreatment> {
     find(IN_PARTITION, name)
 }
 
@@ -151,9 +151,9 @@ pub(crate) fn saved_from(name: &str) -> Option<i64> {
 }
 
 /// Any file may be written under a temporary name first.
-fn find(list: &[(Name, InBackup)], name: &str) -> Option<InBackup> {
+fn find(list: &[(Name, BackupTreatment)], name: &str) -> Option<BackupTreatment> {
     let row = |name: &str| list.iter().find(|(listed, _)| listed.matches(name)).map(|(_, in_backup)| *in_backup);
-    row(name).or_else(|| row(name.strip_suffix(TEMPORARY_SUFFIX)?).map(|_| InBackup::Absent))
+    row(name).or_else(|| row(name.strip_suffix(TEMPORARY_SUFFIX)?).map(|_| BackupTreatment::Absent))
 }
 
 impl Name {
@@ -184,7 +184,7 @@ fn is_cleaned(name: &str) -> bool {
 mod tests {
     use oncelog_engine::log::segments::partition_dir;
 
-    use super::InBackup::{Absent, ByRule, Whole};
+    use super::BackupTreatment::{Absent, ByRule, Whole};
     use super::*;
     use crate::journal::FILES;
 

@@ -12,7 +12,7 @@ use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
 use rustix::process::{Resource, getrlimit};
 
 use crate::StoreSizes;
-use crate::disk::{Disk, ExcludedOutsiders, File, FileUsers, SyncAll, write_and_sync};
+use crate::disk::{DeniedFileUsers, Disk, File, FileUsers, SyncAll, write_and_sync};
 use crate::reclaim::{SpaceReclaimer, is_reclaimed};
 
 /// The limit on slices per system call (`IOV_MAX`).
@@ -180,11 +180,11 @@ impl Disk for OsDisk {
         Ok(is_known.then(|| born.tv_sec.saturating_mul(1_000_000_000).saturating_add(i64::from(born.tv_nsec))))
     }
 
-    fn make_private(&self, path: &Path, outsiders: ExcludedOutsiders) -> io::Result<()> {
+    fn make_private(&self, path: &Path, outsiders: DeniedFileUsers) -> io::Result<()> {
         let mode = Mode::from_raw_mode(self.stat(path)?.st_mode);
         let closed = match outsiders {
-            ExcludedOutsiders::OthersAndGroup if !mode.contains(Mode::WGRP) => Mode::RWXG | Mode::RWXO,
-            ExcludedOutsiders::OthersAndGroup | ExcludedOutsiders::Others => Mode::RWXO,
+            DeniedFileUsers::OthersAndGroup if !mode.contains(Mode::WGRP) => Mode::RWXG | Mode::RWXO,
+            DeniedFileUsers::OthersAndGroup | DeniedFileUsers::Others => Mode::RWXO,
         };
         if mode.intersects(closed) {
             rustix::fs::chmodat(&self.root_fd, within(path), mode - closed, AtFlags::empty())?;

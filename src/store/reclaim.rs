@@ -57,7 +57,7 @@ enum Name {
 
 /// When the next step is due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NextStep {
+pub enum NextReclaimStep {
     AtOnce,
     AfterPause,
     WhenWoken,
@@ -127,21 +127,21 @@ impl SpaceReclaimer {
     ///
     /// # Errors
     /// If a directory cannot be flushed. No later flush may report that failure again.
-    pub fn step(&self, disk: &dyn Disk, now_ms: i64, is_urgent: bool) -> Result<NextStep, StoreError> {
+    pub fn step(&self, disk: &dyn Disk, now_ms: i64, is_urgent: bool) -> Result<NextReclaimStep, StoreError> {
         let mut state = self.0.lock();
         for removed in &mut state.files {
             removed.since_ms.get_or_insert(now_ms);
         }
-        let Some(mut removed) = state.files.pop_front() else { return Ok(NextStep::WhenWoken) };
+        let Some(mut removed) = state.files.pop_front() else { return Ok(NextReclaimStep::WhenWoken) };
         drop(state);
         if is_urgent || is_short_of_space(disk) {
-            return Ok(NextStep::AtOnce);
+            return Ok(NextReclaimStep::AtOnce);
         } else if removed.name == Name::MayReturn {
             flush_removal(disk, &removed.dir)?;
             removed.name = Name::Gone;
         }
         let waited_ms = now_ms.saturating_sub(removed.since_ms.unwrap_or(now_ms));
-        let next = if waited_ms < HURRY_MS { NextStep::AfterPause } else { NextStep::AtOnce };
+        let next = if waited_ms < HURRY_MS { NextReclaimStep::AfterPause } else { NextReclaimStep::AtOnce };
         if waited_ms >= GIVE_UP_MS {
             return Ok(next);
         }
@@ -153,7 +153,7 @@ impl SpaceReclaimer {
             Ok(left) => {
                 removed.bytes = left.unwrap_or(removed.bytes);
                 self.0.lock().files.push_back(removed);
-                Ok(left.map_or(NextStep::AfterPause, |_| next))
+                Ok(left.map_or(NextReclaimStep::AfterPause, |_| next))
             }
             Err(error) => {
                 tracing::debug!(%error, "a removed segment is freed at once");

@@ -10,7 +10,7 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 
 use super::StoreError;
 use super::disk::{Disk, TEMPORARY_SUFFIX, read_file, replace_file};
@@ -39,32 +39,32 @@ pub fn unmark(disk: &dyn Disk) -> Result<(), StoreError> {
     flush_names(disk)
 }
 
-pub fn path_of(note: &LossNote) -> PathBuf {
+pub fn path_of(note: &RestoreLossNote) -> PathBuf {
     Path::new(LOSS_NOTES).join(format!("{:020}", note.number))
 }
 
 /// Stores a note durably, in the place of one with its number.
-pub fn put_note(disk: &dyn Disk, note: &LossNote) -> Result<(), StoreError> {
+pub fn put_note(disk: &dyn Disk, note: &RestoreLossNote) -> Result<(), StoreError> {
     create_dir(disk, LOSS_NOTES)?;
     replace_file(disk, &path_of(note), &note.encode()).map_err(|error| error.of_file(LOSS_NOTES))
 }
 
 /// Returns the notes, oldest first. A damaged one counts as that of an unknown loss.
-pub fn notes(disk: &dyn Disk) -> Result<Vec<LossNote>, StoreError> {
+pub fn notes(disk: &dyn Disk) -> Result<Vec<RestoreLossNote>, StoreError> {
     let mut notes = Vec::new();
     for name in note_names(disk)?.unwrap_or_default().into_iter().filter(|name| !name.ends_with(TEMPORARY_SUFFIX)) {
         let bytes = read_file(disk, &Path::new(LOSS_NOTES).join(&name), u64::MAX);
         let bytes = bytes.map_err(|error| StoreError::from_read(LOSS_NOTES, &error))?;
-        notes.push(LossNote::decode(&bytes).unwrap_or_else(|| {
+        notes.push(RestoreLossNote::decode(&bytes).unwrap_or_else(|| {
             tracing::warn!("{LOSS_NOTES}/{name} is damaged, so the gaps of its restore are estimated");
-            LossNote::unknown(name.parse().unwrap_or(0))
+            RestoreLossNote::unknown(name.parse().unwrap_or(0))
         }));
     }
     Ok(notes)
 }
 
 /// Removes all notes but `kept`, durably. If it is interrupted, the newest ones remain, which decide over the others.
-pub fn remove_notes(disk: &dyn Disk, kept: Option<&LossNote>) -> Result<(), StoreError> {
+pub fn remove_notes(disk: &dyn Disk, kept: Option<&RestoreLossNote>) -> Result<(), StoreError> {
     let Some(names) = note_names(disk)? else { return Ok(()) };
     let dir = Path::new(LOSS_NOTES);
     let failed = |error| StoreError::from_write(LOSS_NOTES, &error);

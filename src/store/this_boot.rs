@@ -71,7 +71,7 @@ impl BootNotes {
 
 /// The file while a broker runs. The default value has no file and knows nothing.
 #[derive(Default)]
-pub struct ThisBoot(Option<OpenNotes>);
+pub struct BootNotesFile(Option<OpenNotes>);
 
 struct OpenNotes {
     disk: Arc<dyn Disk>,
@@ -80,7 +80,7 @@ struct OpenNotes {
     notes: Mutex<BootNotes>,
 }
 
-impl ThisBoot {
+impl BootNotesFile {
     /// Continues the file if it is valid, and otherwise starts a new one. `next_part` is the id of the next partition
     /// to be created. What a power cut left in `meta.db` and the journal must be recovered by now.
     pub fn begin(disk: &Arc<dyn Disk>, next_part: i64) -> Result<Self, StoreError> {

@@ -15,7 +15,7 @@ pub enum RequestOrder {
 
 /// One row of the version table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct VersionRow {
+pub struct ApiVersionRange {
     /// The lowest version that ApiVersions lists.
     pub listed: i16,
     /// The lowest version that is served. A lower one closes the connection (V-104). Only Produce lists more versions
@@ -30,7 +30,7 @@ pub struct VersionRow {
 
 /// What ApiVersions offers to one client. Versions that it leaves out are served nevertheless, as in Kafka.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct VersionOffer {
+pub struct OfferedVersions {
     pub transactions: TxnProtocol,
     /// Whether requests for records and offsets may name topics by id.
     pub topic_ids: bool,
@@ -71,9 +71,9 @@ macro_rules! apis {
             }
 
             #[inline]
-            pub const fn versions(self) -> VersionRow {
+            pub const fn versions(self) -> ApiVersionRange {
                 match self {
-                    $(Self::$name => VersionRow {
+                    $(Self::$name => ApiVersionRange {
                         listed: $listed,
                         lowest: $lowest,
                         highest: $highest,
@@ -169,7 +169,7 @@ impl Api {
 
     /// Returns the highest version that ApiVersions lists. Some clients choose their transaction protocol by these
     /// versions and not by the feature level, so the classic offer has none of KIP-890.
-    pub fn highest_listed(self, offer: VersionOffer) -> i16 {
+    pub fn highest_listed(self, offer: OfferedVersions) -> i16 {
         const CLASSIC: [(Api, i16); 6] = [
             (Api::Produce, 9),
             (Api::InitProducerId, 4),

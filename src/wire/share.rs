@@ -90,12 +90,12 @@ pub struct ShareResponse {
     pub throttle_ms: i32,
     pub error_code: i16,
     pub lock_duration_ms: i32,
-    pub topics: Vec<(TopicId, Vec<SharedRecords>)>,
+    pub topics: Vec<(TopicId, Vec<ShareFetchRecords>)>,
 }
 
 /// One partition of a response. ShareAcknowledge has only the index and `ack_code`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct SharedRecords {
+pub struct ShareFetchRecords {
     pub index: i32,
     pub error_code: i16,
     pub ack_code: i16,
@@ -124,7 +124,7 @@ impl ShareResponse {
     }
 }
 
-impl SharedRecords {
+impl ShareFetchRecords {
     fn write(self, out: &mut FetchResponseWriter<Bytes>, is_fetch: bool) {
         out.head.put_i32(self.index);
         if is_fetch {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use oncelog_engine::batch::build::{BatchToWrite, RecordToWrite};
+use oncelog_engine::batch::build::{UnencodedBatch, UnencodedRecord};
 use oncelog_engine::batch::contents::BatchContents;
 use oncelog_payload::{RecordSearch, SchemaDecoder, SearchFilter, SearchVerdict};
 
@@ -10,8 +10,8 @@ use crate::Seeds;
 use crate::schemas::{SEPARATOR, split};
 
 fn judge(filter: &SearchFilter, value: &[u8]) -> SearchVerdict {
-    let record = RecordToWrite { key: Some(value.into()), value: Some(value.into()), ..RecordToWrite::default() };
-    let batch = BatchToWrite { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records: vec![record] };
+    let record = UnencodedRecord { key: Some(value.into()), value: Some(value.into()), ..UnencodedRecord::default() };
+    let batch = UnencodedBatch { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records: vec![record] };
     let batch = batch.encode().unwrap();
     let contents = BatchContents::of(&batch, usize::MAX).unwrap();
     let record = contents.records().next().unwrap().unwrap();

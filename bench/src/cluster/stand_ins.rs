@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, S3KeySource};
+use oncelog_backends::bucket::{self, BucketSettings, S3KeySource, S3RequestOptions};
 use oncelog_backends::postgres::{ConnectionString, DatabaseSettings, PostgresDatabase};
 use oncelog_cluster::{
     CheckpointRun, ClaimResult, ClusterDisk, ClusterLimits, ClusterRows, ClusterSetup, ClusterSizes, ClusterTiming,
@@ -58,7 +58,7 @@ fn lead(url: String, folder: &Path, cache: &Path) -> Arc<LeaderWriter> {
         region: None,
         credentials: S3KeySource::Keys,
         keys_file: None,
-        policy: BucketPolicy::NONE,
+        policy: S3RequestOptions::NONE,
         env,
     };
     let limits = ClusterLimits {

@@ -21,7 +21,7 @@ pub use client::{ClientStream, ServerTrust, client_config, connect, trusting_nob
 pub use members::{CertFingerprint, TunnelKeyPair};
 pub use metered::MeteredSocket;
 pub use reasons::{of_certificate, of_protocol};
-pub use server::{ServerFiles, ServerStream, TlsServer};
+pub use server::{ServerStream, TlsServer, TlsServerFiles};
 
 #[expect(deprecated, reason = "ring has no post-quantum key exchange; clients that offer one fall back to X25519")]
 fn provider_with(more: &[&'static dyn SupportedKxGroup]) -> Arc<CryptoProvider> {

@@ -20,22 +20,22 @@ use oncelog_metrics::{CertificateExpiry, Metrics};
 use super::stores::{bytes, identity};
 use super::trust::{Clients, Trusted};
 use super::{MeteredSocket, of_protocol, provider};
-use crate::rules::MappingRules;
+use crate::rules::PrincipalRules;
 use crate::{certificate, sha256, workers};
 
 /// How often the files are read. Comparing contents sees every kind of change, also the symlink swaps of Kubernetes.
 const POLL: Duration = Duration::from_millis(500);
 
 /// The settings of one port.
-pub type ServerFiles = TlsConfig;
+pub type TlsServerFiles = TlsConfig;
 /// A connection after its handshake. Writes must be flushed.
 pub type ServerStream<S> = tokio_rustls::server::TlsStream<MeteredSocket<S>>;
 
 /// Accepts the TLS connections of one port.
 pub struct TlsServer {
     name: String,
-    files: ServerFiles,
-    rules: MappingRules,
+    files: TlsServerFiles,
+    rules: PrincipalRules,
     current: Mutex<Loaded>,
 }
 
@@ -57,7 +57,7 @@ impl std::fmt::Debug for TlsServer {
 impl TlsServer {
     /// Loads the files, and reloads them on change until the acceptor is dropped. `name` identifies the port in logs
     /// and metrics.
-    pub fn open(name: &str, files: ServerFiles) -> Result<Arc<Self>, String> {
+    pub fn open(name: &str, files: TlsServerFiles) -> Result<Arc<Self>, String> {
         let failed = |why| unusable(name, why);
         let rules = rules(&files).map_err(failed)?;
         let seen = fingerprint(&files);
@@ -71,7 +71,7 @@ impl TlsServer {
     }
 
     /// Fails as [`open`](Self::open) would. It leaves out the stores that a startup creates first.
-    pub fn check(name: &str, files: &ServerFiles, is_generated: impl Fn(&KeyStore) -> bool) -> Result<(), String> {
+    pub fn check(name: &str, files: &TlsServerFiles, is_generated: impl Fn(&KeyStore) -> bool) -> Result<(), String> {
         let check = || {
             rules(files)?;
             ciphers(files)?;
@@ -129,15 +129,15 @@ fn unusable(port: &str, why: String) -> String {
     format!("TLS cannot be set up for {port}: {why}")
 }
 
-fn rules(files: &ServerFiles) -> Result<MappingRules, String> {
-    MappingRules::parse(&files.principal_rules).map_err(|why| format!("tls.principal_rules: {why}"))
+fn rules(files: &TlsServerFiles) -> Result<PrincipalRules, String> {
+    PrincipalRules::parse(&files.principal_rules).map_err(|why| format!("tls.principal_rules: {why}"))
 }
 
 fn refusal(why: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
-fn fingerprint(files: &ServerFiles) -> Fingerprint {
+fn fingerprint(files: &TlsServerFiles) -> Fingerprint {
     let digest = |source: Option<&SecretSource>| Some(sha256(&bytes(source?).ok()?));
     let stores = [Some(&files.own.cert), Some(&files.own.key), files.client_cas.as_ref()];
     let [[a, b], [c, d], [e, f]] = stores.map(|it| [it.map(|it| &it.source), it.and_then(|it| it.password.as_ref())]);
@@ -175,7 +175,7 @@ fn reload_loop(acceptor: &Weak<TlsServer>, mut in_use: Fingerprint) {
     }
 }
 
-fn ciphers(files: &ServerFiles) -> Result<ConfigBuilder<ServerConfig, WantsVerifier>, String> {
+fn ciphers(files: &TlsServerFiles) -> Result<ConfigBuilder<ServerConfig, WantsVerifier>, String> {
     let TlsConfig { versions, cipher_suites, .. } = files;
     let mut provider = Arc::unwrap_or_clone(provider());
     // rustls has a prefix of its own for the suites of TLS 1.3.
@@ -188,7 +188,7 @@ fn ciphers(files: &ServerFiles) -> Result<ConfigBuilder<ServerConfig, WantsVerif
 }
 
 /// The configuration, and when its certificate expires.
-fn load(files: &ServerFiles) -> Result<(Arc<ServerConfig>, i64), String> {
+fn load(files: &TlsServerFiles) -> Result<(Arc<ServerConfig>, i64), String> {
     let (own, not_after_s) = identity(&files.own)?;
     let mut config = ciphers(files)?.with_client_cert_verifier(verifier(files)?).with_cert_resolver(own);
     // A resumed session would skip the check of the client's certificate, which may have expired since.
@@ -197,7 +197,7 @@ fn load(files: &ServerFiles) -> Result<(Arc<ServerConfig>, i64), String> {
     Ok((Arc::new(config), not_after_s))
 }
 
-fn verifier(files: &ServerFiles) -> Result<Arc<dyn ClientCertVerifier>, String> {
+fn verifier(files: &TlsServerFiles) -> Result<Arc<dyn ClientCertVerifier>, String> {
     if files.client_auth == ClientAuth::None {
         return Ok(WebPkiClientVerifier::no_client_auth());
     }

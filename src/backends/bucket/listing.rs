@@ -44,7 +44,7 @@ mod tests {
     use oncelog_cluster::backend::{BucketObjects, ListedObject};
     use reqwest::Url;
 
-    use crate::bucket::{BucketPolicy, BucketSettings, S3KeySource, open};
+    use crate::bucket::{BucketSettings, S3KeySource, S3RequestOptions, open};
 
     /// Lists one entry on each page, so that a page can have nothing but a foreign key.
     fn page(keys: &[String], query: &BTreeMap<String, String>, escapes_controls: bool) -> String {
@@ -101,7 +101,7 @@ mod tests {
             region: None,
             credentials: S3KeySource::Keys,
             keys_file: None,
-            policy: BucketPolicy::NONE,
+            policy: S3RequestOptions::NONE,
             env: &env,
         };
         open(&settings).unwrap()

@@ -22,14 +22,14 @@ pub struct BucketSettings<'a> {
     pub region: Option<&'a str>,
     pub credentials: S3KeySource,
     pub keys_file: Option<&'a Path>,
-    pub policy: BucketPolicy<'a>,
+    pub policy: S3RequestOptions<'a>,
     /// Looks up the `AWS_` variables, and those for a proxy.
     pub env: &'a dyn Fn(&str) -> Option<String>,
 }
 
 /// What a service, or the policy of a bucket, demands of requests.
 #[derive(Debug, Clone, Copy)]
-pub struct BucketPolicy<'a> {
+pub struct S3RequestOptions<'a> {
     pub addressing: BucketAddressing,
     pub deletes: BucketDeletes,
     pub has_checksums: bool,
@@ -38,7 +38,7 @@ pub struct BucketPolicy<'a> {
     pub customer_key_file: Option<&'a Path>,
 }
 
-impl BucketPolicy<'_> {
+impl S3RequestOptions<'_> {
     pub const NONE: Self = Self {
         addressing: BucketAddressing::Auto,
         deletes: BucketDeletes::Bulk,
@@ -101,7 +101,7 @@ mod tests {
             (url, local, None, S3KeySource::WebIdentity, &keys, "AWS_WEB_IDENTITY_TOKEN_FILE is not set"),
         ] {
             let env = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
-            let (endpoint, policy) = (Some(endpoint), BucketPolicy::NONE);
+            let (endpoint, policy) = (Some(endpoint), S3RequestOptions::NONE);
             let settings = BucketSettings { url, endpoint, region, credentials, keys_file: None, policy, env: &env };
             let said = open(&settings).err().unwrap();
             assert!(said.contains(cause) && !said.contains("hunter2"), "{said}");

@@ -17,7 +17,7 @@ use super::keys::{ID, KeyFiles, RenewedKeys, SECRET, TOKEN, Token, check_key};
 use super::role_keys::RoleKeys;
 use super::s3::{Keys, S3};
 use super::transport::Transport;
-use super::{BucketPolicy, BucketSettings, S3KeySource};
+use super::{BucketSettings, S3KeySource, S3RequestOptions};
 use crate::files;
 
 /// A retry begins only this soon after the first try, so that a call to a bucket that is away ends after about ten seconds.
@@ -110,7 +110,7 @@ fn with_address(
     }
 }
 
-fn with_policy(mut builder: AmazonS3Builder, policy: &BucketPolicy<'_>) -> Result<AmazonS3Builder, String> {
+fn with_policy(mut builder: AmazonS3Builder, policy: &S3RequestOptions<'_>) -> Result<AmazonS3Builder, String> {
     builder = builder.with_disable_bulk_delete(policy.deletes == BucketDeletes::Single);
     if policy.has_checksums {
         builder = builder.with_checksum_algorithm(Checksum::SHA256);

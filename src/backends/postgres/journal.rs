@@ -10,7 +10,7 @@ use futures_util::TryStreamExt;
 use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
 
 use oncelog_cluster::backend::{
-    ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, MemberRoster, RosterRow, SharedJournal,
+    BrokerRoster, ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, RosterRow, SharedJournal,
     Unavailable,
 };
 
@@ -119,7 +119,7 @@ impl SharedJournal for Journal {
         })
     }
 
-    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<MemberRoster, Unavailable> {
+    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<BrokerRoster, Unavailable> {
         self.0.check_server()?;
         self.call(async |session| {
             if let Some(me) = me {
@@ -137,7 +137,7 @@ impl SharedJournal for Journal {
             let cluster = rows.first().ok_or(Failure::NoCluster)?;
             let halted = cluster.try_get::<_, Option<String>>(0)?.map(HaltReason::from_reason);
             let timeline = Box::pin(session.timeline()).await?;
-            Ok(MemberRoster { members, absent, halted, has_synchronous_standby: cluster.try_get(1)?, timeline })
+            Ok(BrokerRoster { members, absent, halted, has_synchronous_standby: cluster.try_get(1)?, timeline })
         })
     }
 

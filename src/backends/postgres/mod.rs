@@ -27,7 +27,7 @@ use sql::Query;
 use warnings::Warnings;
 
 use oncelog_cluster::backend::{DatabaseTimeline, SharedJournal, Unavailable};
-use oncelog_cluster::findings::{DatabaseNeeds, ServerFacts};
+use oncelog_cluster::findings::{DatabaseNeeds, PostgresFacts};
 
 /// Where the database is, and how to sign in. It holds no connection.
 #[derive(Clone)]
@@ -96,13 +96,13 @@ impl PostgresDatabase {
 
     /// Signs in on a new connection, and asks the server that the journal would use, or else one that is a standby or
     /// read-only. It blocks. If it meets a pooler in transaction mode, the journal's connections end too.
-    pub fn inspect(&self) -> Result<ServerFacts, Unavailable> {
+    pub fn inspect(&self) -> Result<PostgresFacts, Unavailable> {
         let apart = Self { chosen: Arc::default(), ..self.clone() };
         let facts = Connector::new(apart.clone()).call(Wanted::PreferablyWritable, async |session| {
             let row = session.one(Query::Facts, &[]).await?;
             let cluster_id = session.identity().await?.map(|identity| identity.id);
             let count = |count: i64| u32::try_from(count).unwrap_or(u32::MAX);
-            Ok(ServerFacts {
+            Ok(PostgresFacts {
                 host: session.server.host.to_string(),
                 version: session.server.version.clone(),
                 cluster_id,

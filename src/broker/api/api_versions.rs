@@ -9,7 +9,7 @@ use oncelog_engine::Refusal;
 use oncelog_engine::access::AccessRules;
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_wire::Api;
-use oncelog_wire::apis::VersionOffer;
+use oncelog_wire::apis::OfferedVersions;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::features::{Feature, features};
@@ -26,8 +26,11 @@ const SOFTWARE_CHARS: usize = 128;
 /// The first version that lists features with a minimum level of 0. Older clients treat those as an error (V-125).
 const FEATURES_FROM_0_SINCE: i16 = 4;
 
-pub fn offer(config: &Config) -> VersionOffer {
-    VersionOffer { transactions: config.transactions.protocol(), topic_ids: config.topics.offer_ids != OfferIds::Never }
+pub fn offer(config: &Config) -> OfferedVersions {
+    OfferedVersions {
+        transactions: config.transactions.protocol(),
+        topic_ids: config.topics.offer_ids != OfferIds::Never,
+    }
 }
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
@@ -102,7 +105,7 @@ fn finalized(features: &[Feature]) -> Vec<FinalizedFeatureKey> {
     features.iter().map(key).collect()
 }
 
-fn offered(offer: VersionOffer) -> Vec<ApiVersion> {
+fn offered(offer: OfferedVersions) -> Vec<ApiVersion> {
     let row = |api: &Api| {
         let row = ApiVersion::default().with_api_key(api.key());
         row.with_min_version(api.versions().listed).with_max_version(api.highest_listed(offer))

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::group::GroupType;
-use oncelog_engine::group::consumer::{ConsumerDescription, ConsumerMemberDescription, TopicParts};
+use oncelog_engine::group::consumer::{ConsumerGroupDescription, ConsumerMemberDescription, TopicParts};
 use oncelog_engine::{GroupId, Refusal};
 
 use super::convert;
@@ -25,7 +25,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let (ids, denied) = split(distinct(&request.group_ids), |id| rights.group(Operation::Describe, id.as_str()));
     let mut codes = Codes::new(ctx, call);
     let mut groups = ListResponse::new(ctx, call);
-    let mut entry = |id: &GroupId, described: Result<ConsumerDescription, Refusal>| {
+    let mut entry = |id: &GroupId, described: Result<ConsumerGroupDescription, Refusal>| {
         let group = match described.and_then(|group| authorized(rights, group)) {
             Ok(group) if request.include_authorized_operations => {
                 known(group).with_authorized_operations(rights.operations(ResourceType::Group, id.as_str()))
@@ -52,7 +52,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 /// One assigned topic that the principal may not describe hides the whole group (S-919).
-fn authorized(rights: Rights<'_>, group: ConsumerDescription) -> Result<ConsumerDescription, Refusal> {
+fn authorized(rights: Rights<'_>, group: ConsumerGroupDescription) -> Result<ConsumerGroupDescription, Refusal> {
     let mut topics = group.members.iter().flat_map(|member| member.assigned.iter().chain(&member.target));
     topics.try_for_each(|topic| rights.topic(Operation::Describe, topic.name.as_str()))?;
     Ok(group)
@@ -72,7 +72,7 @@ pub(super) fn message(id: &GroupId, refusal: Refusal) -> Option<StrBytes> {
     Some(StrBytes::from_string(text))
 }
 
-fn known(group: ConsumerDescription) -> DescribedGroup {
+fn known(group: ConsumerGroupDescription) -> DescribedGroup {
     DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(group.state))
         .with_group_epoch(group.epoch)

@@ -17,7 +17,7 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 use oncelog_clock::Clock;
 use oncelog_config::{Config, HostPort, ListenerName};
-use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::samples::{TestRecord, assemble, encode, header};
 use oncelog_engine::batch::{BatchHeader, HEADER_BYTES};
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::txn::TxnAddition;
@@ -153,10 +153,10 @@ fn batch(count: i32) -> Bytes {
 }
 
 fn of(header: BatchHeader) -> Bytes {
-    let records = (0..header.count).map(|at| SampleRecord {
+    let records = (0..header.count).map(|at| TestRecord {
         delta_ms: i64::from(at),
         value: Some(vec![b'x'; 100]),
-        ..SampleRecord::default()
+        ..TestRecord::default()
     });
     let max_timestamp = header.base_timestamp + i64::from(header.count) - 1;
     Bytes::from(assemble(&BatchHeader { max_timestamp, ..header }, &encode(&records.collect::<Vec<_>>())))

@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use oncelog_engine::access::Operation;
 use oncelog_engine::activity::ClientActivity;
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffsets};
+use oncelog_engine::fetch::session::{FetchOutcome, LastFetchedOffsets, PartitionFetch};
 use oncelog_engine::fetch::{FetchPosition, Isolation};
 use oncelog_engine::{PartitionId, Refusal, TopicKey};
 use oncelog_runtime::reading::fetch_sessions::{FetchConditions, FetchSession, SessionWatch, WatchedFetchSession};
@@ -166,12 +166,12 @@ impl FetchEntry {
         match &self.served {
             FetchData::Refused(_) => FetchOutcome::Refused,
             FetchData::Diverged { bounds, .. } | FetchData::Elsewhere { bounds, .. } => {
-                FetchOutcome::Diverged(ReportedOffsets { part, bounds: *bounds })
+                FetchOutcome::Diverged(LastFetchedOffsets { part, bounds: *bounds })
             }
             FetchData::Records { bounds, records, .. } if records.size() == 0 => {
-                FetchOutcome::Empty(ReportedOffsets { part, bounds: *bounds })
+                FetchOutcome::Empty(LastFetchedOffsets { part, bounds: *bounds })
             }
-            FetchData::Records { bounds, .. } => FetchOutcome::Records(ReportedOffsets { part, bounds: *bounds }),
+            FetchData::Records { bounds, .. } => FetchOutcome::Records(LastFetchedOffsets { part, bounds: *bounds }),
         }
     }
 }

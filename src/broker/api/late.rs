@@ -3,7 +3,7 @@
 
 use oncelog_engine::Refusal;
 use oncelog_engine::quirks::batch_style;
-use oncelog_engine::txn::late::{ClientStyle, RequestArrival, RequestFingerprint, RequestOrigin};
+use oncelog_engine::txn::late::{ClientRetryStyle, RequestArrival, RequestFingerprint, RequestOrigin};
 use oncelog_runtime::messages::TxnSender;
 use oncelog_wire::Api;
 
@@ -16,12 +16,12 @@ pub(super) type Prints<'a> = &'a (dyn Fn() -> Vec<RequestFingerprint> + Sync);
 
 /// Client ids are no evidence, because applications choose them. KafkaJS, aiokafka, kafka-python 2 and old Sarama name no
 /// software, and send versions from before the flexible ones. Only old franz-go sends the newest Produce without a name.
-fn style(call: &Call) -> ClientStyle {
+fn style(call: &Call) -> ClientRetryStyle {
     match (call.peer.state.software.get(), call.api, call.version) {
         (Some((name, version)), Api::Produce, _) => batch_style(name, version),
-        (None, Api::Produce, 12..) => ClientStyle::KeepsBatches,
-        (None, api, version) if version < api.versions().flexible => ClientStyle::Serial,
-        _ => ClientStyle::Pipelined,
+        (None, Api::Produce, 12..) => ClientRetryStyle::KeepsBatches,
+        (None, api, version) if version < api.versions().flexible => ClientRetryStyle::Serial,
+        _ => ClientRetryStyle::Pipelined,
     }
 }
 
@@ -30,7 +30,7 @@ fn style(call: &Call) -> ClientStyle {
 /// would be no better.
 fn must_reconnect(call: &Call) -> bool {
     (call.api, call.version) == (Api::AddPartitionsToTxn, 1)
-        && style(call) == ClientStyle::Serial
+        && style(call) == ClientRetryStyle::Serial
         && !call.peer.state.presence.resets()
 }
 

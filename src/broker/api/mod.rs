@@ -94,7 +94,7 @@ pub use follower_fetch::FollowerFetch;
 use service::{ClientPeer, HandledRequest, HandlerFuture, IncomingRequest, RequestService};
 use traces::RequestTracer;
 
-use oncelog_engine::txn::late::EventTick;
+use oncelog_engine::txn::late::ArrivalOrder;
 use oncelog_runtime::cluster::Leadership;
 use oncelog_runtime::scheduler::rounds::RoundQueue;
 use oncelog_wire::Api;
@@ -172,7 +172,7 @@ impl RequestService for ApiHandlers {
         catalog.len().saturating_add(catalog.partition_count())
     }
 
-    fn take_tick(&self) -> EventTick {
+    fn take_tick(&self) -> ArrivalOrder {
         self.ctx.broker.take_tick()
     }
 }

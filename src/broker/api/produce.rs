@@ -33,7 +33,7 @@ use smallvec::SmallVec;
 use oncelog_engine::access::Operation;
 use oncelog_engine::activity::ClientActivity;
 use oncelog_engine::batch::CodecBudget;
-use oncelog_engine::batch::check::{BatchRejection, BatchRules, KeyRule};
+use oncelog_engine::batch::check::{BatchRejection, BatchRules, KeyRequirement};
 use oncelog_engine::catalog::{Catalog, LogSettings, Topic, is_internal};
 use oncelog_engine::quirks::is_librdkafka;
 use oncelog_engine::txn::late::RequestOrigin;
@@ -439,7 +439,7 @@ fn rules(settings: &LogSettings, produce_version: i16, now_wall_ms: i64) -> Batc
     BatchRules {
         max_message_bytes: u32::try_from(settings.max_message_bytes).unwrap_or(0),
         segment_bytes: u32::try_from(settings.segment_bytes).unwrap_or(0),
-        keys: if settings.cleanup.compacts() { KeyRule::Needed } else { KeyRule::Optional },
+        keys: if settings.cleanup.compacts() { KeyRequirement::Needed } else { KeyRequirement::Optional },
         timestamp_type: settings.timestamp_type,
         before_max_ms: settings.timestamp_before_max_ms,
         after_max_ms: settings.timestamp_after_max_ms,

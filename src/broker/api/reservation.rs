@@ -30,12 +30,12 @@ pub(crate) enum Wait {
 
 /// The memory of all waiting requests.
 #[derive(Debug)]
-pub struct WaitingPools {
+pub struct WaitingRequestMemory {
     records: (Arc<Semaphore>, usize),
     memory: (Arc<Semaphore>, usize),
 }
 
-impl WaitingPools {
+impl WaitingRequestMemory {
     pub fn of(decoding_bytes: usize) -> Self {
         let pool = |bytes: usize| (Arc::new(Semaphore::new(bytes)), bytes);
         let bytes = decoding_bytes.min(Semaphore::MAX_PERMITS);
@@ -56,7 +56,7 @@ impl WaitingPools {
 #[derive(Debug)]
 pub struct MemoryReservation {
     bytes: usize,
-    pools: Arc<WaitingPools>,
+    pools: Arc<WaitingRequestMemory>,
     held: Mutex<Held>,
 }
 
@@ -75,7 +75,7 @@ enum Held {
 
 impl MemoryReservation {
     /// The request will need `bytes` of a pool while it waits.
-    pub fn new(permits: [Option<OwnedSemaphorePermit>; 2], bytes: usize, pools: Arc<WaitingPools>) -> Self {
+    pub fn new(permits: [Option<OwnedSemaphorePermit>; 2], bytes: usize, pools: Arc<WaitingRequestMemory>) -> Self {
         Self { bytes, pools, held: Mutex::new(Held::Working { _permits: permits }) }
     }
 
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn long_polls_leave_room_for_requests_that_wait_for_memory() {
-        let (pools, budget) = (Arc::new(WaitingPools::of(1 << 20)), Arc::new(Semaphore::new(3)));
+        let (pools, budget) = (Arc::new(WaitingRequestMemory::of(1 << 20)), Arc::new(Semaphore::new(3)));
         let reservation = || {
             MemoryReservation::new([Arc::clone(&budget).try_acquire_owned().ok(), None], 1 << 20, Arc::clone(&pools))
         };

@@ -5,9 +5,9 @@ use kafka_protocol::messages::FetchRequest;
 use oncelog_config::{Config, Reads};
 use oncelog_engine::Refusal;
 use oncelog_engine::fetch::replicas::REPLICA_VERSION;
-use oncelog_runtime::cluster::ClientRules;
+use oncelog_runtime::cluster::FollowerAccessRules;
 use oncelog_wire::fetch_response::FetchResponseWriter;
-use oncelog_wire::share::{SharePartition, ShareResponse, SharedRecords};
+use oncelog_wire::share::{ShareFetchRecords, SharePartition, ShareResponse};
 use oncelog_wire::{Api, codes};
 
 use super::api_versions::LeaderFacts;
@@ -114,7 +114,7 @@ pub(crate) fn is_for_follower(call: &Call, config: &Config) -> bool {
 pub(crate) fn answer(
     call: &Call,
     config: &Config,
-    rules: &ClientRules,
+    rules: &FollowerAccessRules,
     leaders_version: Option<i16>,
 ) -> Option<HandledRequest> {
     let code_of = |refusal| call.code(refusal);
@@ -168,7 +168,8 @@ fn fetch(call: &Call) -> Result<Option<HandledRequest>, CloseConnection> {
 fn share(call: &Call) -> Result<HandledRequest, CloseConnection> {
     let request = super::share_fetch::decode(call)?;
     let error_code = call.code(Refusal::NotLeaderOrFollower);
-    let partition = |SharePartition { index, .. }| SharedRecords { index, error_code, ..SharedRecords::default() };
+    let partition =
+        |SharePartition { index, .. }| ShareFetchRecords { index, error_code, ..ShareFetchRecords::default() };
     let response = if call.api == Api::ShareFetch && request.epoch == 0 {
         let topics = request.topics.into_iter().map(|(id, all)| (id, all.into_iter().map(partition).collect()));
         ShareResponse { topics: topics.collect(), ..ShareResponse::default() }

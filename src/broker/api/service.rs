@@ -4,9 +4,9 @@ use oncelog_config::{ListenerName, Mechanism};
 use oncelog_engine::TransactionalId;
 use oncelog_engine::access::Principal;
 use oncelog_engine::coordinator::clients::TxnClient;
-use oncelog_engine::txn::late::{EventTick, UNKNOWN};
-use oncelog_runtime::audit::ConsumerGuard;
-use oncelog_runtime::broker::share_groups::SessionsGuard;
+use oncelog_engine::txn::late::{ArrivalOrder, UNKNOWN};
+use oncelog_runtime::audit::ConsumerCountGuard;
+use oncelog_runtime::broker::share_groups::ShareSessionsGuard;
 use oncelog_runtime::clients::ClientConnection;
 use oncelog_runtime::cluster::LoginMethod;
 use oncelog_runtime::reading::log_reads::FileTransfer;
@@ -16,9 +16,9 @@ use oncelog_wire::fetch_response::FetchPayload;
 
 use super::presence::ClientPresence;
 use super::reservation::MemoryReservation;
-use super::stuck_producer::AwaitedOffsets;
+use super::stuck_producer::AwaitedTxnOffsets;
 use super::throttle::ConnectionMute;
-use super::waiting_member::LastMember;
+use super::waiting_member::LastHeartbeatMember;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::borrow::Cow;
@@ -73,13 +73,13 @@ pub struct ConnectionState {
     pub txn_client: OnceLock<Arc<TxnClient>>,
     /// The first transactional id that it named, which later requests share.
     pub transactional_id: OnceLock<TransactionalId>,
-    pub awaited_offsets: AwaitedOffsets,
-    pub last_member: LastMember,
+    pub awaited_offsets: AwaitedTxnOffsets,
+    pub last_member: LastHeartbeatMember,
     /// Set once the connection has opened a share session.
-    pub share_sessions: OnceLock<SessionsGuard>,
+    pub share_sessions: OnceLock<ShareSessionsGuard>,
     /// Set once the client has fetched on this connection, or has committed on it as a consumer.
-    pub consumer: OnceLock<ConsumerGuard>,
-    pub sent_away: Mutex<oncelog_engine::fetch::replicas::SentAway>,
+    pub consumer: OnceLock<ConsumerCountGuard>,
+    pub sent_away: Mutex<oncelog_engine::fetch::replicas::RedirectedPartitions>,
     pub uncounted: Mutex<oncelog_engine::fetch::uncounted::UncountedFetches>,
     /// The SASL mechanism of its login, or the word for a certificate. An anonymous client has none.
     pub credential: OnceLock<&'static str>,
@@ -237,7 +237,7 @@ pub trait RequestService: Send + Sync + 'static {
     }
 
     /// Returns the age of a connection that opens now, for the rule on late requests.
-    fn take_tick(&self) -> EventTick {
+    fn take_tick(&self) -> ArrivalOrder {
         UNKNOWN
     }
 }

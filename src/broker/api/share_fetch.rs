@@ -16,11 +16,11 @@ use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 use oncelog_engine::access::Operation;
 use oncelog_engine::activity::ClientActivity;
 use oncelog_engine::coordinator::share_fetches::{BegunShareFetch, SessionRequest};
-use oncelog_engine::group::share::SessionKey;
-use oncelog_engine::group::share::{AckBatch, SessionEpoch, is_valid_id};
+use oncelog_engine::group::share::ShareSessionKey;
+use oncelog_engine::group::share::{AckBatch, ShareSessionEpoch, is_valid_id};
 use oncelog_engine::{PartitionId, Refusal, SortedMap, TopicId};
 use oncelog_wire::Api;
-use oncelog_wire::share::{ShareLimits, ShareRequest, ShareResponse, SharedRecords};
+use oncelog_wire::share::{ShareFetchRecords, ShareLimits, ShareRequest, ShareResponse};
 
 use super::ctx::{Call, CloseConnection, Codes, Ctx, HandlerResult};
 use super::service::HandledRequest;
@@ -59,7 +59,7 @@ pub(super) fn decode(call: &Call) -> Result<ShareRequest, CloseConnection> {
 async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareResponse, Refusal> {
     let epoch = check(call, &request)?;
     let limits = request.limits;
-    if epoch == SessionEpoch::Open {
+    if epoch == ShareSessionEpoch::Open {
         call.peer.state.share_sessions.get_or_init(|| ctx.broker.guard_share_sessions(call.peer.connection));
     }
     let mut results = Results::new();
@@ -70,7 +70,7 @@ async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareRes
     }
     let lock_duration_ms = view.settings.lock_duration_ms;
     let mut throttle_ms = 0;
-    if epoch != SessionEpoch::Close && limits.max_records > 0 && limits.max_bytes > 0 {
+    if epoch != ShareSessionEpoch::Close && limits.max_records > 0 && limits.max_bytes > 0 {
         let quota = FetchQuota::of(ctx.broker.reader(), call);
         throttle_ms = quota.held_back().unwrap_or(0);
         if throttle_ms == 0 {
@@ -86,25 +86,25 @@ async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareRes
 }
 
 /// Checks what needs no session (G-703).
-fn check(call: &Call, request: &ShareRequest) -> Result<SessionEpoch, Refusal> {
-    let epoch = SessionEpoch::of(request.epoch);
+fn check(call: &Call, request: &ShareRequest) -> Result<ShareSessionEpoch, Refusal> {
+    let epoch = ShareSessionEpoch::of(request.epoch);
     let has_acks = request.topics.iter().flat_map(|(_, partitions)| partitions).any(|one| !one.acks.is_empty());
     let fetches = ShareLimits { is_strict: false, ..request.limits } != ShareLimits::default();
     if !is_valid_id(&request.group) || !is_valid_id(&request.member) || (request.is_renewal && fetches) {
         return Err(Refusal::InvalidRequest);
     }
     match epoch {
-        SessionEpoch::Open if call.api == Api::ShareAcknowledge => Err(Refusal::InvalidShareSessionEpoch),
-        SessionEpoch::Open if has_acks => Err(Refusal::InvalidRequest),
-        SessionEpoch::Open | SessionEpoch::Continue(_) | SessionEpoch::Close => Ok(epoch),
+        ShareSessionEpoch::Open if call.api == Api::ShareAcknowledge => Err(Refusal::InvalidShareSessionEpoch),
+        ShareSessionEpoch::Open if has_acks => Err(Refusal::InvalidRequest),
+        ShareSessionEpoch::Open | ShareSessionEpoch::Continue(_) | ShareSessionEpoch::Close => Ok(epoch),
     }
 }
 
 /// Returns a number that changes with each request of a session.
-fn turn_of(epoch: SessionEpoch) -> usize {
+fn turn_of(epoch: ShareSessionEpoch) -> usize {
     match epoch {
-        SessionEpoch::Continue(epoch) => usize::try_from(epoch).unwrap_or(0),
-        SessionEpoch::Open | SessionEpoch::Close => 0,
+        ShareSessionEpoch::Continue(epoch) => usize::try_from(epoch).unwrap_or(0),
+        ShareSessionEpoch::Open | ShareSessionEpoch::Close => 0,
     }
 }
 
@@ -121,8 +121,8 @@ fn session_request(
     let part_of = |id: TopicId, index: i32| catalog.topic_by_id(id)?.part(index);
     let forgotten = request.forgotten.iter().flat_map(|(id, indexes)| indexes.iter().map(move |index| (*id, *index)));
     let mut session = SessionRequest {
-        key: SessionKey { group: request.group.into(), member: request.member.into() },
-        epoch: SessionEpoch::of(request.epoch),
+        key: ShareSessionKey { group: request.group.into(), member: request.member.into() },
+        epoch: ShareSessionEpoch::of(request.epoch),
         connection: call.peer.connection,
         added: Vec::new(),
         forgotten: forgotten.filter_map(|(id, index)| part_of(id, index)).collect(),
@@ -174,16 +174,17 @@ fn add_taken(ctx: &Ctx, call: &Call, taken: Vec<(PartitionId, Result<Taken, Refu
     }
 }
 
-fn topics(ctx: &Ctx, call: &Call, results: Results) -> Vec<(TopicId, Vec<SharedRecords>)> {
+fn topics(ctx: &Ctx, call: &Call, results: Results) -> Vec<(TopicId, Vec<ShareFetchRecords>)> {
     let mut codes = Codes::new(ctx, call);
-    let mut topics = Vec::<(TopicId, Vec<SharedRecords>)>::new();
+    let mut topics = Vec::<(TopicId, Vec<ShareFetchRecords>)>::new();
     for ((id, index), PartitionResult { fetch_refusal, ack_refusal, taken }) in results {
         let [error_code, ack_code] = [fetch_refusal, ack_refusal].map(|refusal| {
             let Some(refusal) = refusal else { return codes.of(None) };
             let name = ctx.broker.catalog().topic_by_id(id).map(|topic| topic.name.to_string());
             codes.at(&name.unwrap_or_default(), Some(index), refusal, None)
         });
-        let partition = SharedRecords { index, error_code, ack_code, records: taken.records, acquired: taken.acquired };
+        let partition =
+            ShareFetchRecords { index, error_code, ack_code, records: taken.records, acquired: taken.acquired };
         match topics.last_mut().filter(|(last, _)| *last == id) {
             Some((_, partitions)) => partitions.push(partition),
             None => topics.push((id, vec![partition])),

@@ -21,7 +21,7 @@ const PATIENCE: Duration = Duration::from_millis(1_500);
 
 /// The last AddOffsetsToTxn of a connection, until it is known whether the offsets have followed.
 #[derive(Debug, Default)]
-pub struct AwaitedOffsets {
+pub struct AwaitedTxnOffsets {
     last: Mutex<Option<(Instant, TransactionalId)>>,
     added: Notify,
 }
@@ -33,7 +33,7 @@ pub(super) fn await_offsets(state: &ConnectionState, id: TransactionalId) {
     }
 }
 
-impl AwaitedOffsets {
+impl AwaitedTxnOffsets {
     fn restart(&self, id: TransactionalId) {
         if self.last.lock().replace((Instant::now(), id)).is_none() {
             self.added.notify_one();

@@ -18,9 +18,9 @@ const RENEWAL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The member whose heartbeat was the last to succeed on a connection.
 #[derive(Debug, Default)]
-pub struct LastMember(Mutex<Option<(GroupId, MemberId)>>);
+pub struct LastHeartbeatMember(Mutex<Option<(GroupId, MemberId)>>);
 
-impl LastMember {
+impl LastHeartbeatMember {
     pub(super) fn set(&self, group: GroupId, member: MemberId) {
         let fits = group.as_str().len() + member.as_str().len() <= 4 * MAX_REMEMBERED_ID_BYTES;
         *self.0.lock() = fits.then_some((group, member));

@@ -8,7 +8,7 @@
 //!    response (`api/large_responses.rs`). These have budgets of their own.
 
 use super::limits::NetLimits;
-use crate::api::reservation::{MemoryReservation, WaitingPools};
+use crate::api::reservation::{MemoryReservation, WaitingRequestMemory};
 use bytes::{Bytes, BytesMut};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -29,7 +29,7 @@ pub struct RequestBudget {
     decoded_short: BytePool,
     decoded: BytePool,
     /// For the requests that wait with a [`MemoryReservation`].
-    waiting: Arc<WaitingPools>,
+    waiting: Arc<WaitingRequestMemory>,
     logins: BytePool,
 }
 
@@ -63,7 +63,7 @@ impl RequestBudget {
             long: BytePool::of(long),
             decoded_short: BytePool::of((limits.decoded_bytes / 4).max(SHORT_FRAME_BYTES)),
             decoded: BytePool::of(limits.decoded_bytes),
-            waiting: Arc::new(WaitingPools::of(limits.decoded_bytes)),
+            waiting: Arc::new(WaitingRequestMemory::of(limits.decoded_bytes)),
             logins: BytePool::of(LONG_LOGINS_BYTES),
         }
     }

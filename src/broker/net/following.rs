@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use oncelog_config::Config;
-use oncelog_engine::txn::late::{EventTick, UNKNOWN};
+use oncelog_engine::txn::late::{ArrivalOrder, UNKNOWN};
 use oncelog_engine::{Refusal, SortedMap};
 use oncelog_metrics::{FollowerResult, Metrics};
 use oncelog_runtime::broker::response_memory::{ResponseMemory, ResponsePool};
@@ -179,7 +179,7 @@ impl RequestService for FollowerService {
         catalog.len().saturating_add(catalog.partition_count())
     }
 
-    fn take_tick(&self) -> EventTick {
+    fn take_tick(&self) -> ArrivalOrder {
         self.0.handlers.get().map_or(UNKNOWN, |handlers| handlers.take_tick())
     }
 }

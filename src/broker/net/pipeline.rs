@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Waker};
 
 use parking_lot::Mutex;
 
-use oncelog_runtime::scheduler::gathering::CommitWaiters;
+use oncelog_runtime::scheduler::gathering::CommitWaiterCount;
 use oncelog_runtime::scheduler::rounds::RoundQueue;
 use oncelog_wire::{Api, RequestOrder};
 
@@ -47,7 +47,7 @@ impl Pipeline {
         Self { places: usize::try_from(max_ahead).unwrap_or(1).max(1), rounds, state: Mutex::default() }
     }
 
-    fn waiters_of(&self, api: Api) -> Option<&CommitWaiters> {
+    fn waiters_of(&self, api: Api) -> Option<&CommitWaiterCount> {
         use Api::{AddOffsetsToTxn, AddPartitionsToTxn, EndTxn, OffsetCommit, Produce, TxnOffsetCommit};
         let commits =
             matches!(api, Produce | AddPartitionsToTxn | AddOffsetsToTxn | TxnOffsetCommit | EndTxn | OffsetCommit);

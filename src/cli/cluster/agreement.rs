@@ -1,7 +1,7 @@
 //! Finds out whether the database or the bucket lacks what the other has, for `cluster status` and the doctor.
 
 use oncelog_cluster::backend::SharedJournal;
-use oncelog_cluster::{Bucket, JournalEvidence, RescueFate, passed_rescues};
+use oncelog_cluster::{Bucket, JournalEvidence, SnapshotFate, passed_rescues};
 use oncelog_store::StoreError;
 
 const LACKS_CHECKPOINT: &str = "the bucket lacks the last checkpoint: check that its volume is mounted, and that cluster.bucket \
@@ -31,7 +31,7 @@ pub(super) fn disagreements(bucket: &Bucket, journal: &mut dyn SharedJournal) ->
     }
     let mut found = Vec::new();
     for (frame, fate) in passed_rescues(bucket, Some(journal))? {
-        let kind = if fate == RescueFate::Waiting { Disagreement::DatabaseBehind } else { Disagreement::KeptRescue };
+        let kind = if fate == SnapshotFate::Waiting { Disagreement::DatabaseBehind } else { Disagreement::KeptRescue };
         found.extend(fate.sentence(frame).map(kind));
     }
     Ok(found)

@@ -2,7 +2,7 @@
 
 use oncelog_cluster::Bucket;
 use oncelog_cluster::backend::{BucketObjects, ClusterIdentity, Unavailable};
-use oncelog_cluster::findings::{ServerFacts, ServiceFinding, try_requests};
+use oncelog_cluster::findings::{PostgresFacts, ServiceFinding, try_requests};
 use oncelog_cluster::members::BrokerDescription;
 use oncelog_cluster::members::differences::{differences, unfit_members};
 use oncelog_config::{Cluster, DatabaseReplication};
@@ -130,7 +130,7 @@ fn check_members(members: &[BrokerDescription], report: &mut Report<'_>) {
     }
 }
 
-fn check_facts(facts: &ServerFacts, settings: &Cluster, report: &mut Report<'_>) {
+fn check_facts(facts: &PostgresFacts, settings: &Cluster, report: &mut Report<'_>) {
     let findings = facts.findings(oncelog_server::database_needs(settings));
     if !facts.has_fsync && !settings.database_needs_fsync {
         report.ok("fsync is off, and its storage is declared to be durable without it");

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use oncelog_cluster::{ReachableKind, ReachableState, reachable_states, timestamp};
+use oncelog_cluster::{RestorePoint, RestorePointKind, reachable_states, timestamp};
 use oncelog_config::Config;
 use oncelog_server::BackEnds;
 
@@ -30,18 +30,20 @@ struct State {
 }
 
 impl State {
-    fn of(state: ReachableState, whole_wall_ms: Option<i64>) -> Self {
+    fn of(state: RestorePoint, whole_wall_ms: Option<i64>) -> Self {
         let first = timestamp(state.first_wall_ms);
         let (kind, mut meaning) = match state.kind {
-            ReachableKind::Checkpoint => ("checkpoint", "a checkpoint".to_owned()),
-            ReachableKind::Root => ("restore", "a checkpoint that a restore or a move has written".to_owned()),
-            ReachableKind::Tail => ("deletion", format!("just before a topic's deletion, and any time since {first}")),
-            ReachableKind::Rescue => {
+            RestorePointKind::Checkpoint => ("checkpoint", "a checkpoint".to_owned()),
+            RestorePointKind::Root => ("restore", "a checkpoint that a restore or a move has written".to_owned()),
+            RestorePointKind::Tail => {
+                ("deletion", format!("just before a topic's deletion, and any time since {first}"))
+            }
+            RestorePointKind::Rescue => {
                 ("rescue", "a rescue: the state that a leader saved when it could not use its database".to_owned())
             }
-            ReachableKind::Journal => ("journal", format!("the end of the journal, and any time since {first}")),
+            RestorePointKind::Journal => ("journal", format!("the end of the journal, and any time since {first}")),
         };
-        let has_manifest = !matches!(state.kind, ReachableKind::Tail | ReachableKind::Journal);
+        let has_manifest = !matches!(state.kind, RestorePointKind::Tail | RestorePointKind::Journal);
         if has_manifest && Some(state.last_wall_ms) > whole_wall_ms {
             meaning.push_str("; the bucket lacks some of its objects");
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::de::DeserializeOwned;
 
-use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, call_admin, parse_body};
+use oncelog_admin_api::client::{AdminEndpoint, AdminError, AdminRequest, call_admin, parse_body};
 use oncelog_admin_api::{ClusterView, HandoverReport, UpgradeReport};
 use oncelog_clock::Clock;
 use oncelog_config::HostPort;
@@ -36,13 +36,13 @@ pub(crate) struct HandOver {
     pub via: ViaAdmin,
 }
 
-fn call<T: DeserializeOwned>(port: &AdminPort, method: &str, path: &str, operator: &str) -> Result<T, String> {
+fn call<T: DeserializeOwned>(port: &AdminEndpoint, method: &str, path: &str, operator: &str) -> Result<T, String> {
     let response = call_admin(port, &AdminRequest { method, path, operator: Some(operator) }, REQUEST_TIMEOUT);
     parse_body(&response.map_err(AdminError::with_advice)?.success()?)
 }
 
 /// Returns once another broker serves as the leader.
-pub(crate) fn hand_over(port: &AdminPort, operator: &str, to: Option<i32>) -> Result<String, String> {
+pub(crate) fn hand_over(port: &AdminEndpoint, operator: &str, to: Option<i32>) -> Result<String, String> {
     let query = to.map(|node| format!("?to={node}")).unwrap_or_default();
     let HandoverReport { from, .. } = call(port, "POST", &format!("/v1/cluster/handover{query}"), operator)?;
     let clock = Clock::system();
@@ -65,7 +65,7 @@ pub(crate) fn hand_over(port: &AdminPort, operator: &str, to: Option<i32>) -> Re
     }
 }
 
-pub(crate) fn upgrade(port: &AdminPort, operator: &str) -> Result<String, String> {
+pub(crate) fn upgrade(port: &AdminEndpoint, operator: &str) -> Result<String, String> {
     Ok(match call(port, "POST", "/v1/cluster/upgrade", operator)? {
         UpgradeReport { previous_format, format } if previous_format == format => {
             format!("The cluster writes format {format}, and its brokers know no newer one.\n")

@@ -16,7 +16,7 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 
-use oncelog_admin_api::client::AdminPort;
+use oncelog_admin_api::client::AdminEndpoint;
 use oncelog_clock::Clock;
 use oncelog_cluster::{ClusterSetup, CommandProgress, timestamp};
 use oncelog_config::Config;
@@ -73,7 +73,7 @@ pub(crate) enum ClusterCommand {
 }
 
 /// Takes an admin port and the operator's name.
-type AdminCommand = Box<dyn Fn(&AdminPort, &str) -> Result<String, String>>;
+type AdminCommand = Box<dyn Fn(&AdminEndpoint, &str) -> Result<String, String>>;
 
 impl Cluster {
     /// Returns the arguments and the work of a command that needs a running broker.

@@ -8,7 +8,7 @@ use clap::Args;
 use oncelog_clock::Clock;
 use oncelog_cluster::{CommandProgress, NodeAdoption, adopt, export};
 use oncelog_config::Config;
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 use oncelog_server::BackEnds;
 use oncelog_store::StoreError;
 use oncelog_store::dir_lock::{self, DirLock};
@@ -108,10 +108,12 @@ impl Adopt {
     }
 
     /// A directory that was restored has notes already. The flags take the place of those that its restore was given.
-    fn note(&self, disk: &OsDisk) -> Result<LossNote, StoreError> {
+    fn note(&self, disk: &OsDisk) -> Result<RestoreLossNote, StoreError> {
         let mut note = self.gaps.options().note();
         match restored::notes(disk)?.as_slice() {
-            [earlier] if self.gaps == GapFlags::default() => note = LossNote { parts_end: None, ..earlier.clone() },
+            [earlier] if self.gaps == GapFlags::default() => {
+                note = RestoreLossNote { parts_end: None, ..earlier.clone() }
+            }
             earlier => earlier.iter().for_each(|earlier| note.take_over(earlier)),
         }
         Ok(note)

@@ -7,7 +7,7 @@ use clap::Args;
 use serde::Serialize;
 
 use oncelog_clock::Clock;
-use oncelog_cluster::{ReplicaState, inspect_replica, timestamp};
+use oncelog_cluster::{BucketReplicaState, inspect_replica, timestamp};
 use oncelog_config::{Cluster, Config};
 use oncelog_server::open_bucket;
 
@@ -46,7 +46,7 @@ struct Report {
 }
 
 impl Report {
-    fn of(state: ReplicaState, now_ms: i64, max_age_ms: i64) -> Self {
+    fn of(state: BucketReplicaState, now_ms: i64, max_age_ms: i64) -> Self {
         let whole_unix_ms = state.whole.map(|whole| whole.wall_ms);
         let current_unix_ms = state.whole.map(|whole| whole.current_wall_ms);
         // The leader's clock may be ahead of this machine's.
@@ -108,13 +108,13 @@ impl Replica {
 
 #[cfg(test)]
 mod tests {
-    use oncelog_cluster::{ReplicaState, WholeState};
+    use oncelog_cluster::{BucketReplicaState, CompleteCheckpoint};
 
     use super::Report;
 
     #[test]
     fn a_replica_fails_beyond_the_age_and_without_a_whole_state() {
-        let whole = |wall_ms, current_wall_ms| Some(WholeState { wall_ms, current_wall_ms });
+        let whole = |wall_ms, current_wall_ms| Some(CompleteCheckpoint { wall_ms, current_wall_ms });
         for (name, whole, age_ms, is_incomplete, fails) in [
             ("at the limit", whole(9_000, 9_000), Some(1_000), false, false),
             ("behind its newest manifest", whole(8_999, 8_999), Some(1_001), true, true),
@@ -122,7 +122,7 @@ mod tests {
             ("ahead of this clock", whole(11_000, 11_000), Some(0), false, false),
             ("without a whole state", None, None, true, true),
         ] {
-            let state = ReplicaState { cluster_id: "id".to_owned(), newest_wall_ms: 9_000, whole };
+            let state = BucketReplicaState { cluster_id: "id".to_owned(), newest_wall_ms: 9_000, whole };
             let report = Report::of(state, 10_000, 1_000);
             let found = (report.age_ms, report.incomplete_unix_ms.is_some(), report.problem.is_some());
             assert_eq!(found, (age_ms, is_incomplete, fails), "{name}");

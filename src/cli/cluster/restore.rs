@@ -7,8 +7,8 @@ use clap::Args;
 
 use oncelog_cluster::backend::BucketObjects;
 use oncelog_cluster::{
-    AccessChanges, PartitionLoss, RescueUse, RestoreFencing, RestorePreview, RestoreRequest, RestoreResult, leave,
-    preview, restore, restore_into,
+    AccessChanges, EmergencySnapshotUse, PartitionLoss, RestoreFencing, RestorePreview, RestoreRequest, RestoreResult,
+    leave, preview, restore, restore_into,
 };
 use oncelog_config::{Cluster, Config, DeclaredAcl};
 use oncelog_engine::Offset;
@@ -188,7 +188,7 @@ impl Restore {
             let until = timestamp(wall_ms);
             lines.push(format!("A leader went on until {until} at least, and the end of its work {lost}."));
         }
-        if let RescueUse::PassedOver(why) = restored.rescue {
+        if let EmergencySnapshotUse::PassedOver(why) = restored.rescue {
             lines.push(format!(
                 "A leader has saved other changes without its database, as a rescue. Data that is only in the rescue \
                  {lost}, because {why}. `oncelog cluster history` lists the rescue's time; pass that time to --at to \
@@ -215,7 +215,7 @@ fn extent(restored: &RestoreResult) -> String {
     let time = timestamp(restored.wall_ms);
     if restored.has_journal {
         format!("with all that the database still had, as of {time}")
-    } else if restored.rescue == RescueUse::Used {
+    } else if restored.rescue == EmergencySnapshotUse::Used {
         format!("with all that its leader had saved, as of {time}")
     } else {
         format!("as of {time}")

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use oncelog_cluster::backend::{
-    BucketObjects, ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, ListedObject, MemberRoster,
+    BrokerRoster, BucketObjects, ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, ListedObject,
     Outage, RosterRow, SharedJournal, Unavailable,
 };
 use oncelog_cluster::{Bucket, ClusterSetup, ClusterTiming, FIRST_RETRY_MS};
@@ -201,7 +201,7 @@ impl SharedJournal for Patient<Box<dyn SharedJournal>> {
         self.waiter.repeat(|| self.inner.trim(at))
     }
 
-    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<MemberRoster, Unavailable> {
+    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<BrokerRoster, Unavailable> {
         self.waiter.repeat(|| self.inner.announce(me, leads))
     }
 

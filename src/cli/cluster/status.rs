@@ -6,7 +6,7 @@ use oncelog_clock::Clock;
 use oncelog_cluster::backend::{HaltReason, SharedJournal, Unavailable};
 use oncelog_cluster::findings::ServiceFinding;
 use oncelog_cluster::members::differences::{differences, unfit_members};
-use oncelog_cluster::members::{BrokerDescription, MemberContact};
+use oncelog_cluster::members::{BrokerContact, BrokerDescription};
 use oncelog_cluster::{Bucket, BucketUsage, PossibleLoss};
 use oncelog_config::Config;
 use oncelog_server::{BackEnds, open_database};
@@ -67,7 +67,7 @@ impl Member {
     fn of(member: BrokerDescription) -> Self {
         let BrokerDescription { node: node_id, leads: is_leader, position: group, release, format, condition, .. } =
             member;
-        let MemberContact { rack, listeners, .. } = member.contact.unwrap_or_default();
+        let BrokerContact { rack, listeners, .. } = member.contact.unwrap_or_default();
         let state = condition.as_str();
         let lag_ms = condition.lag_ms;
         let addresses = listeners.iter().map(|(_, address)| address.to_string()).collect();

@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
-use oncelog_client::history::{HistoryError, HistoryReader, ReadProgress, SpanReader, WantedOffsets};
+use oncelog_client::history::{HistoryError, HistoryReader, OffsetSpanReader, ReadProgress, WantedOffsets};
 use oncelog_client::{ClusterClient, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::SortedMap;
 use oncelog_engine::history::{self, GapReason, HistoryEntry, HistoryRecord, OffsetSpan, RecordedOutcome};
@@ -32,7 +32,7 @@ pub(super) struct WholeReader<'a> {
     args: &'a Consume,
     cluster: ClusterClient,
     topics: Topics,
-    spans: SpanReader,
+    spans: OffsetSpanReader,
     /// How many more lines may be printed.
     remaining: u64,
     /// Whether a transaction that has lost records is passed over. Only a fetch shows what compaction has removed.
@@ -60,7 +60,7 @@ impl<'a> WholeReader<'a> {
             args,
             cluster,
             topics,
-            spans: SpanReader::new(KEPT_BYTES),
+            spans: OffsetSpanReader::new(KEPT_BYTES),
             remaining: args.max_records.unwrap_or(u64::MAX),
             may_skip: args.start() == Start::Lookup(OffsetSpec::Start),
             has_skipped: false,

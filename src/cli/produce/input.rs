@@ -9,7 +9,7 @@ use clap::builder::{NonEmptyStringValueParser, TypedValueParser};
 use memchr::memmem;
 use parking_lot::{Condvar, Mutex};
 
-use oncelog_client::RecordToWrite;
+use oncelog_client::UnencodedRecord;
 use oncelog_payload::json_line::RecordTxnState;
 use oncelog_payload::json_record::ParsedRecord;
 
@@ -93,7 +93,7 @@ impl Expiry {
 
 /// A record, and its partition if the input decides that.
 pub(super) struct Addressed {
-    pub(super) record: RecordToWrite,
+    pub(super) record: UnencodedRecord,
     pub(super) partition: Option<i32>,
 }
 
@@ -212,7 +212,7 @@ impl Reader {
         Ok(())
     }
 
-    fn split(&self, mut line: Vec<u8>) -> Result<RecordToWrite, String> {
+    fn split(&self, mut line: Vec<u8>) -> Result<UnencodedRecord, String> {
         let mut key = self.format.key.clone().map(String::into_bytes);
         if let Some(separator) = &self.format.key_separator {
             let at = memmem::find(&line, separator.as_bytes());
@@ -220,7 +220,7 @@ impl Reader {
             key = line.get(..at).map(<[u8]>::to_vec);
             line.drain(..at + separator.len());
         }
-        Ok(RecordToWrite { key, value: Some(line), ..RecordToWrite::default() })
+        Ok(UnencodedRecord { key, value: Some(line), ..UnencodedRecord::default() })
     }
 
     fn kept(&self, partition: Option<i32>) -> Result<i32, String> {
@@ -235,7 +235,7 @@ impl Reader {
     }
 }
 
-pub(super) fn memory_bytes(record: &RecordToWrite) -> usize {
+pub(super) fn memory_bytes(record: &UnencodedRecord) -> usize {
     let length = |field: &Option<Vec<u8>>| field.as_ref().map_or(0, Vec::len);
     let headers = record.headers.iter().map(|header @ (name, value)| size_of_val(header) + name.len() + length(value));
     size_of::<Addressed>() + length(&record.key) + length(&record.value) + headers.sum::<usize>()

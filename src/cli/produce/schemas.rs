@@ -3,7 +3,7 @@
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
-use oncelog_client::RecordToWrite;
+use oncelog_client::UnencodedRecord;
 use oncelog_engine::SortedMap;
 use oncelog_payload::json_record::DecodedValue;
 use oncelog_payload::{RecordPart, RegistryClient, SchemaEncoder, unframe};
@@ -64,7 +64,7 @@ impl Schemas {
     /// `source` is the topic from which the record was read, if the input names it.
     pub(super) fn encode(
         &mut self,
-        record: &mut RecordToWrite,
+        record: &mut UnencodedRecord,
         source: Option<&str>,
         decoded: [Option<DecodedValue>; 2],
     ) -> Result<(), String> {

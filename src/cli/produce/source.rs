@@ -6,7 +6,7 @@ use memchr::{memchr, memchr_iter};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use oncelog_config::DecodedText;
+use oncelog_config::Utf8Reader;
 use oncelog_payload::json_record::JsonRecordFields;
 
 use crate::table::warn;
@@ -58,7 +58,7 @@ impl InputSource {
         let input: Box<dyn Read> = match kind {
             InputKind::Raw => Box::new(input),
             InputKind::Text | InputKind::Json => {
-                Box::new(DecodedText::new(BufReader::with_capacity(BUFFER_BYTES, input)))
+                Box::new(Utf8Reader::new(BufReader::with_capacity(BUFFER_BYTES, input)))
             }
         };
         Self {

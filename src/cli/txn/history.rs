@@ -8,10 +8,10 @@ use clap::builder::NonEmptyStringValueParser;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 
-use oncelog_admin_api::ClientTotals;
-use oncelog_admin_api::client::{AdminPort, AdminRequest, parse_body};
+use oncelog_admin_api::TxnStatsByClient;
+use oncelog_admin_api::client::{AdminEndpoint, AdminRequest, parse_body};
 use oncelog_admin_api::{
-    ClientSummary, HistoryPage, HistoryScan, HistoryState, HistorySummary, InputDoubt, PastMove, PastTransaction,
+    ClientTxnStats, HistoryPage, HistoryScan, HistoryState, HistorySummary, InputDoubt, PastOffsetMove, PastTransaction,
 };
 use oncelog_clock::Clock;
 use oncelog_config::HostPort;
@@ -107,7 +107,7 @@ fn numbers(text: &str) -> Result<(i64, Option<i64>), &'static str> {
 
 /// The pages of one search.
 struct Search<'a> {
-    admin: &'a AdminPort,
+    admin: &'a AdminEndpoint,
     /// The path with its filters.
     path: String,
     /// That of the last page, with the entries of all pages so far.
@@ -155,7 +155,7 @@ impl History {
         Some(super::touched::print(&broker, &self.selection(txn), touched))
     }
 
-    pub(super) fn run(&self, txn: &Txn, admin: &AdminPort) -> Result<String, String> {
+    pub(super) fn run(&self, txn: &Txn, admin: &AdminEndpoint) -> Result<String, String> {
         let selection = self.selection(txn);
         let text = |text: &Option<String>| text.as_deref().map(encoded);
         let number = |number: Option<i64>| number.map(|number| number.to_string());
@@ -189,7 +189,7 @@ impl History {
     }
 }
 
-pub(super) fn readers_of(record: &RecordArg, txn: &Txn, admin: &AdminPort) -> Result<String, String> {
+pub(super) fn readers_of(record: &RecordArg, txn: &Txn, admin: &AdminEndpoint) -> Result<String, String> {
     let prefix = encoded(txn.prefix.as_deref().unwrap_or_default());
     let mut search = Search::new(admin, format!("/v1/history?input={}&prefix={prefix}&", encoded(&record.to_string())));
     search.is_newest_first = false;
@@ -206,7 +206,7 @@ pub(super) fn readers_of(record: &RecordArg, txn: &Txn, admin: &AdminPort) -> Re
 }
 
 /// Returns the rows of `txn show ID` that survive a restart. The id's state is shown even if the history cannot be read.
-pub(super) fn facts_of(id: &str, lacks_abort: bool, admin: &AdminPort) -> Vec<(&'static str, String)> {
+pub(super) fn facts_of(id: &str, lacks_abort: bool, admin: &AdminEndpoint) -> Vec<(&'static str, String)> {
     let mut facts = Vec::new();
     if let Err(why) = add_facts(id, lacks_abort, admin, &mut facts) {
         warn(&format!("earlier aborts and fencings are not shown: {why}"));
@@ -217,7 +217,7 @@ pub(super) fn facts_of(id: &str, lacks_abort: bool, admin: &AdminPort) -> Vec<(&
 fn add_facts(
     id: &str,
     lacks_abort: bool,
-    admin: &AdminPort,
+    admin: &AdminEndpoint,
     facts: &mut Vec<(&'static str, String)>,
 ) -> Result<(), String> {
     let page = |filter: &str| {
@@ -260,7 +260,7 @@ fn encoded(text: &str) -> String {
 }
 
 impl<'a> Search<'a> {
-    fn new(admin: &'a AdminPort, path: String) -> Self {
+    fn new(admin: &'a AdminEndpoint, path: String) -> Self {
         Self { admin, path, scanned: None, is_newest_first: true, display: ProgressLine::new(Clock::system()) }
     }
 
@@ -375,7 +375,7 @@ impl<'a> Search<'a> {
     }
 
     fn summarize(&mut self, as_json: bool) -> Result<String, String> {
-        let mut summary = ClientTotals::default();
+        let mut summary = TxnStatsByClient::default();
         while !self.is_finished() {
             self.show_progress();
             let HistorySummary { clients, scanned } = self.next_page(PAGE_ITEMS)?;
@@ -386,7 +386,7 @@ impl<'a> Search<'a> {
         if as_json {
             return json(&clients);
         }
-        let row = |it: &ClientSummary| {
+        let row = |it: &ClientTxnStats| {
             let ms = |ms: u64| time(ms.try_into().ok());
             let cause = |cause: &RecordedAbortCause| Some(format!("{} {}", cause.name(), it.aborts.get(cause)?));
             vec![
@@ -443,7 +443,7 @@ fn fencing(fenced: &FencingRecord) -> String {
     text
 }
 
-fn moved(moved: &PastMove) -> String {
+fn moved(moved: &PastOffsetMove) -> String {
     let offset = |offset: Option<i64>| offset.map_or_else(|| "none".to_owned(), |offset| offset.to_string());
     let spans = moved.offsets.iter().flat_map(|(topic, spans)| spans.iter().map(move |span| (topic, span)));
     let change = |(topic, span): (&String, &OffsetSpan)| {

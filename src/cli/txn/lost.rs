@@ -5,8 +5,8 @@ use std::time::Duration;
 use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
-use oncelog_admin_api::{ListPage, LostCommit, LostPartition, LostState};
+use oncelog_admin_api::client::{AdminEndpoint, AdminError, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_admin_api::{ListPage, LostCommit, LostCommitPartition, LostCommitState};
 use oncelog_clock::Clock;
 use oncelog_tools::size;
 
@@ -43,7 +43,7 @@ pub(crate) struct Replay {
 }
 
 pub(super) struct LostCommits<'a> {
-    pub(super) admin: &'a AdminPort,
+    pub(super) admin: &'a AdminEndpoint,
     pub(super) operator: &'a str,
     pub(super) json: bool,
 }
@@ -121,11 +121,11 @@ impl LostCommits<'_> {
         let path = format!("/v1/lost-commits?transactional_id={}", utf8_percent_encode(id, NON_ALPHANUMERIC));
         let mut all = parse_body::<ListPage<LostCommit>>(&self.get(&path, RESPONSE_TIMEOUT)?)?.items;
         all.retain(|kept| number.is_none_or(|number| number == kept.number));
-        let lost: Vec<LostCommit> = all.extract_if(.., |kept| kept.state == LostState::Lost).collect();
+        let lost: Vec<LostCommit> = all.extract_if(.., |kept| kept.state == LostCommitState::Lost).collect();
         let why = match all.pop() {
             _ if !lost.is_empty() => return Ok(Choice::Lost(lost)),
-            Some(last @ LostCommit { state: LostState::Replayed, .. }) => return Ok(Choice::Replayed(last)),
-            Some(LostCommit { state: LostState::Restored, .. }) => {
+            Some(last @ LostCommit { state: LostCommitState::Replayed, .. }) => return Ok(Choice::Replayed(last)),
+            Some(LostCommit { state: LostCommitState::Restored, .. }) => {
                 "a restore has aborted its transaction, and may have removed some of its records"
             }
             Some(_) => "its transaction is aborted, but its producer has not tried to commit it",
@@ -205,7 +205,7 @@ enum Choice {
 
 fn describe(lost: &LostCommit, verb: &str) -> String {
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
-    let row = |part: &LostPartition| {
+    let row = |part: &LostCommitPartition| {
         vec![
             partition_name(&part.location),
             or_dash(part.records.map(|records| records.to_string())),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::servers::Servers;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use oncelog_admin_api::{PastTransaction, SentOffset, WholeTransaction, WrittenPartition};
+use oncelog_admin_api::{PastTransaction, TxnOffsetView, WholeTransaction, WrittenPartition};
 use oncelog_client::{ClusterClient, Isolation, OffsetSpec, PartitionName};
 use oncelog_config::ConfigFlags;
 use oncelog_engine::RecordLocation;
@@ -71,7 +71,7 @@ pub(super) fn describe(txn: &WholeTransaction) -> String {
         table(&facts.into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect::<Vec<_>>()),
         with_header(&["PARTITION", "RECORDS", "OFFSETS"], txn.partitions.iter().map(written)),
     ];
-    let sent = |it: &SentOffset| vec![escape(&it.group_id), partition_name(&it.location), it.offset.to_string()];
+    let sent = |it: &TxnOffsetView| vec![escape(&it.group_id), partition_name(&it.location), it.offset.to_string()];
     let offset = if txn.state == "committed" { "COMMITTED OFFSET" } else { "OFFSET, NOT COMMITTED" };
     parts.extend(
         (!txn.offsets.is_empty()).then(|| with_header(&["GROUP", "PARTITION", offset], txn.offsets.iter().map(sent))),

@@ -15,7 +15,7 @@ use oncelog_engine::history::{self, GapReason, HistoryEntry, HistoryRecord};
 
 use super::codes::{OFFSET_OUT_OF_RANGE, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION};
 use super::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName, decompress, retrying};
-pub use spans::{ReadProgress, SpanReader, WantedOffsets};
+pub use spans::{OffsetSpanReader, ReadProgress, WantedOffsets};
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// Batches are decoded until their records have this size, so that a reader can see what it will need next.

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::history::{HistoryEntry, OffsetSpan, TopicSpans};
-use oncelog_engine::txn::lost::BatchPicker;
+use oncelog_engine::txn::lost::TxnBatchPicker;
 use oncelog_engine::{Producer, SortedMap, SortedSet};
 
 use super::FETCH_WAIT;
@@ -86,7 +86,7 @@ struct Source {
     isolation: i8,
 }
 
-pub struct SpanReader {
+pub struct OffsetSpanReader {
     max_bytes: usize,
     topics: SortedMap<String, usize>,
     deleted_topics: SortedSet<usize>,
@@ -98,7 +98,7 @@ pub struct SpanReader {
     kept_bytes: usize,
 }
 
-impl SpanReader {
+impl OffsetSpanReader {
     /// The reader keeps at most `max_bytes`, and one response more.
     pub fn new(max_bytes: usize) -> Self {
         let (topics, deleted_topics, sources, kept, ages) = Default::default();
@@ -116,7 +116,7 @@ impl SpanReader {
     ) -> Result<ReadProgress, ClientError> {
         let source = self.source(wanted);
         let mut left = wanted.offsets.clone();
-        let mut picker = wanted.writer.map(|writer| BatchPicker::new(writer, left.start, left.end - 1));
+        let mut picker = wanted.writer.map(|writer| TxnBatchPicker::new(writer, left.start, left.end - 1));
         let mut has_holes = false;
         while !left.is_empty() {
             let Some(read) = self.kept_at(source, left.start) else {

@@ -2,7 +2,7 @@ use kafka_protocol::messages::ProducerId;
 use kafka_protocol::messages::fetch_response::AbortedTransaction;
 
 use oncelog_engine::Producer;
-use oncelog_engine::batch::build::BatchToWrite;
+use oncelog_engine::batch::build::UnencodedBatch;
 use oncelog_engine::batch::marker::TxnMarker;
 use oncelog_engine::batch::patch;
 
@@ -23,7 +23,7 @@ fn log(pieces: &[Piece]) -> Bytes {
                 let transactional = *id >= 0;
                 let records: Vec<_> = values.iter().map(|value| (*value).to_owned().into()).collect();
                 let count = i64::try_from(values.len()).unwrap();
-                let mut batch = BatchToWrite { producer: (*id, 0, 0), transactional, wall_ms: 1, records }
+                let mut batch = UnencodedBatch { producer: (*id, 0, 0), transactional, wall_ms: 1, records }
                     .encode()
                     .unwrap()
                     .to_vec();

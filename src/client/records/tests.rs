@@ -1,7 +1,7 @@
-use oncelog_engine::batch::build::BatchToWrite;
-use oncelog_engine::batch::check::{self, BatchRules, KeyRule, TimestampType};
+use oncelog_engine::batch::build::UnencodedBatch;
+use oncelog_engine::batch::check::{self, BatchRules, KeyRequirement, TimestampType};
 use oncelog_engine::batch::contents::BatchContents;
-use oncelog_engine::batch::samples::{self, SampleRecord};
+use oncelog_engine::batch::samples::{self, TestRecord};
 use oncelog_engine::batch::{CodecBudget, RecordsError};
 
 use super::*;
@@ -9,7 +9,7 @@ use super::*;
 const RULES: BatchRules = BatchRules {
     max_message_bytes: 1 << 20,
     segment_bytes: 1 << 30,
-    keys: KeyRule::Optional,
+    keys: KeyRequirement::Optional,
     timestamp_type: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: 1000,
@@ -17,9 +17,9 @@ const RULES: BatchRules = BatchRules {
     produce_version: 9,
 };
 
-fn batch(producer: (i64, i16, i32), transactional: bool, values: &[&str]) -> BatchToWrite {
+fn batch(producer: (i64, i16, i32), transactional: bool, values: &[&str]) -> UnencodedBatch {
     let records = values.iter().map(|value| (*value).to_owned().into()).collect();
-    BatchToWrite { producer, transactional, wall_ms: RULES.now_wall_ms, records }
+    UnencodedBatch { producer, transactional, wall_ms: RULES.now_wall_ms, records }
 }
 
 fn values(batch: &[u8]) -> Result<Vec<(i64, String)>, RecordsError> {
@@ -54,13 +54,13 @@ fn encoded_batches_pass_the_brokers_validation() {
 #[test]
 fn other_producers_records_are_read() {
     let entries = [
-        SampleRecord {
+        TestRecord {
             delta_ms: -5,
             key: Some(vec![1; 300]),
             value: Some(b"one".to_vec()),
             headers: vec![("h", Some("v"))],
         },
-        SampleRecord { delta_ms: i64::MAX, value: None, ..SampleRecord::default() },
+        TestRecord { delta_ms: i64::MAX, value: None, ..TestRecord::default() },
     ];
     let mut header = samples::header(2);
     header.base_offset = 40;
@@ -86,7 +86,7 @@ fn malformed_batches_are_refused() {
     ] {
         assert_eq!(next(&mut bytes), want, "{name}");
     }
-    let payload = samples::encode(&[SampleRecord { value: Some(b"v".to_vec()), ..SampleRecord::default() }]);
+    let payload = samples::encode(&[TestRecord { value: Some(b"v".to_vec()), ..TestRecord::default() }]);
     let mut bytes = Bytes::from(samples::assemble(&samples::header(i32::MAX), &payload));
     let (_, whole) = next(&mut bytes).unwrap().unwrap();
     assert!(values(&whole).is_err(), "more records are counted than are there");

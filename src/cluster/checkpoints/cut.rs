@@ -16,7 +16,7 @@ use oncelog_store::names::META;
 use crate::ClusterSizes;
 use crate::cache::chunks::{Local, as_usize};
 use crate::checkpoints::layers::{Key, Layers, NewLayer, Visit};
-use crate::checkpoints::lifetime::RecordLifetime;
+use crate::checkpoints::lifetime::RecordRetention;
 use crate::checkpoints::manifest::{ListedFile, Manifest};
 use crate::checkpoints::packing::{
     are_close, into_objects_by, is_merged_later, new_ranges, next_to_purge, pack, sparse_objects,
@@ -60,7 +60,7 @@ impl Part {
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Kind {
     is_merged_later: bool,
-    lifetime: RecordLifetime,
+    lifetime: RecordRetention,
     /// For a moved part with a limited lifetime: the time of its file's last append, in intervals between purges.
     generation: i64,
 }
@@ -203,8 +203,8 @@ impl Cut {
         let Some((writer, file)) = writer.zip(self.file_of(part)) else { return Kind::default() };
         let lifetime = writer.lifetime_at(&file.path);
         let generation = match lifetime {
-            RecordLifetime::Limited(_) => file.modified_ms / (writer.replicated_state.limits().history_ms / 2).max(1),
-            RecordLifetime::Unknown | RecordLifetime::Endless => 0,
+            RecordRetention::Limited(_) => file.modified_ms / (writer.replicated_state.limits().history_ms / 2).max(1),
+            RecordRetention::Unknown | RecordRetention::Endless => 0,
         };
         Kind { is_merged_later: false, lifetime, generation }
     }

@@ -13,7 +13,7 @@ use crate::services::bucket::Bucket;
 use crate::state::notes::Term;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RescueFate {
+pub enum SnapshotFate {
     /// The cluster has its frames, or the history has passed since a restore.
     Needless,
     /// A restore has followed it within the history.
@@ -22,7 +22,7 @@ pub enum RescueFate {
     Waiting,
 }
 
-impl RescueFate {
+impl SnapshotFate {
     /// Tells an operator why the rescue with this last frame is kept.
     pub fn sentence(self, frame: i64) -> Option<String> {
         match self {
@@ -55,17 +55,17 @@ impl Lineage<'_> {
         bucket: &Bucket,
         rescue: FramePosition,
         is_in_journal: &mut dyn FnMut(FramePosition) -> Result<bool, Unavailable>,
-    ) -> Result<RescueFate, StoreError> {
+    ) -> Result<SnapshotFate, StoreError> {
         let of_checkpoints = self.checkpoints.iter().map(|checkpoint| Term::ending_with(checkpoint.at));
         let is_included = of_checkpoints.chain(self.terms.iter().copied()).any(|term| term.includes(rescue));
         if is_included || is_in(Bug::ForsakenRescueCollected) || is_in_journal(rescue)? {
-            return Ok(RescueFate::Needless);
+            return Ok(SnapshotFate::Needless);
         }
         // A root is retained for the history.
         if self.checkpoints.iter().any(|checkpoint| checkpoint.is_root && checkpoint.at.number > rescue.number) {
-            return Ok(RescueFate::Replaced);
+            return Ok(SnapshotFate::Replaced);
         }
-        Ok(if self.has_dropped_root_after(bucket, rescue)? { RescueFate::Needless } else { RescueFate::Waiting })
+        Ok(if self.has_dropped_root_after(bucket, rescue)? { SnapshotFate::Needless } else { SnapshotFate::Waiting })
     }
 
     fn has_dropped_root_after(&self, bucket: &Bucket, rescue: FramePosition) -> Result<bool, StoreError> {
@@ -87,7 +87,7 @@ impl Lineage<'_> {
 pub fn passed_rescues(
     bucket: &Bucket,
     mut journal: Option<&mut dyn SharedJournal>,
-) -> Result<Vec<(i64, RescueFate)>, StoreError> {
+) -> Result<Vec<(i64, SnapshotFate)>, StoreError> {
     let mut rescues = bucket.rescues()?;
     let manifests = bucket.manifests()?;
     let newest = manifests.last().copied().unwrap_or_default();

@@ -17,7 +17,7 @@ use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::StoreError;
 
 use crate::checkpoints::checkpoint::{FinishedCheckpoint, check_layers};
-use crate::checkpoints::emergency_snapshots::{Lineage, RescueFate};
+use crate::checkpoints::emergency_snapshots::{Lineage, SnapshotFate};
 use crate::checkpoints::history::{age_of_oldest, time_since};
 use crate::checkpoints::named::Named;
 use crate::checkpoints::packing::{NameRanges, Usage};
@@ -256,12 +256,12 @@ fn delete_rescues(
     let mut waiting = None;
     for at in passed {
         match lineage.fate_of(bucket, at, &mut |at| writer.control.lock().contains(at))? {
-            RescueFate::Needless => {
+            SnapshotFate::Needless => {
                 needless.push(at);
                 continue;
             }
-            RescueFate::Replaced => {}
-            RescueFate::Waiting => waiting = Some(at.number),
+            SnapshotFate::Replaced => {}
+            SnapshotFate::Waiting => waiting = Some(at.number),
         }
         match bucket.rescue(at) {
             Ok(manifest) => named.add(&manifest),
@@ -272,7 +272,7 @@ fn delete_rescues(
         }
     }
     let before = std::mem::replace(&mut *writer.waiting_rescue.lock(), waiting);
-    if let Some(why) = waiting.filter(|_| before != waiting).and_then(|frame| RescueFate::Waiting.sentence(frame)) {
+    if let Some(why) = waiting.filter(|_| before != waiting).and_then(|frame| SnapshotFate::Waiting.sentence(frame)) {
         tracing::error!("{why}");
     }
     Ok(bucket.delete_rescues(&needless)?)

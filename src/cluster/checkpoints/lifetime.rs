@@ -5,7 +5,7 @@ use oncelog_engine::catalog::LogSettings;
 use crate::journal::writer::LeaderWriter;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum RecordLifetime {
+pub enum RecordRetention {
     /// Compaction or the size of the log ends it, or the topic is not known.
     #[default]
     Unknown,
@@ -15,9 +15,9 @@ pub enum RecordLifetime {
 }
 
 /// Returns the lifetime of a topic's records.
-pub type TopicLifetimes = Box<dyn Fn(&str) -> Option<RecordLifetime> + Send + Sync>;
+pub type RetentionLookup = Box<dyn Fn(&str) -> Option<RecordRetention> + Send + Sync>;
 
-impl RecordLifetime {
+impl RecordRetention {
     pub fn of(settings: &LogSettings) -> Self {
         if settings.cleanup.compacts() || settings.retention_bytes.is_some() {
             return Self::Unknown;
@@ -31,13 +31,13 @@ impl RecordLifetime {
 
 impl LeaderWriter {
     /// Until this is called, all lifetimes are unknown.
-    pub fn learn_lifetimes(&self, lifetimes: TopicLifetimes) {
+    pub fn learn_lifetimes(&self, lifetimes: RetentionLookup) {
         self.lifetimes.get_or_init(|| lifetimes);
     }
 
     /// A partition's files have paths of the form `TOPIC-INDEX/NAME`.
-    pub(crate) fn lifetime_at(&self, path: &str) -> RecordLifetime {
-        topic_at(path).and_then(|topic| self.lifetimes.get()?(topic)).unwrap_or(RecordLifetime::Unknown)
+    pub(crate) fn lifetime_at(&self, path: &str) -> RecordRetention {
+        topic_at(path).and_then(|topic| self.lifetimes.get()?(topic)).unwrap_or(RecordRetention::Unknown)
     }
 }
 

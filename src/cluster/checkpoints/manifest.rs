@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use oncelog_engine::SortedMap;
 use oncelog_engine::fields::{RowReader, RowWriter};
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 use oncelog_store::StoreError;
 use oncelog_store::names::{LOSS_NOTES, RESTORED};
 use oncelog_store::restored::path_of;
@@ -253,7 +253,7 @@ impl Manifest {
 
     /// Has the first leader that starts from this checkpoint fence all clients, and leave gaps in the offsets. See
     /// [`oncelog_store::restored`].
-    pub(crate) fn mark_restored(&mut self, note: &LossNote) {
+    pub(crate) fn mark_restored(&mut self, note: &RestoreLossNote) {
         for dir in &mut self.dirs {
             if let Some(fenced) = TakeoverDoubt::as_fenced(dir) {
                 *dir = fenced;

@@ -46,7 +46,7 @@ enum Stage {
 
 /// What a purge needs next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PurgeNeed {
+pub enum NextPurgeStep {
     Step,
     /// Uploads must end first.
     Time,
@@ -82,11 +82,11 @@ impl BucketPurge {
     }
 
     /// After `Busy` the step can be repeated. `Damaged` ends the purge, which has then repacked all that it could read.
-    pub fn step(&mut self, writer: &LeaderWriter) -> Result<PurgeNeed, StoreError> {
+    pub fn step(&mut self, writer: &LeaderWriter) -> Result<NextPurgeStep, StoreError> {
         match &mut self.stage {
-            Stage::AwaitingUploads if writer.floor() < self.names.end => return Ok(PurgeNeed::Time),
+            Stage::AwaitingUploads if writer.floor() < self.names.end => return Ok(NextPurgeStep::Time),
             Stage::AwaitingUploads => self.find_due(writer),
-            Stage::BetweenWindows if self.names.is_empty() => return self.end(writer).map(|()| PurgeNeed::Nothing),
+            Stage::BetweenWindows if self.names.is_empty() => return self.end(writer).map(|()| NextPurgeStep::Nothing),
             Stage::BetweenWindows => {
                 self.stage = Stage::Measuring(Window::of(writer, self.due.clone(), self.names.clone()));
             }
@@ -104,7 +104,7 @@ impl BucketPurge {
                 };
                 *writer.objects_to_purge.lock() = partly_used;
             }
-            Stage::Repacking(_) if !writer.objects_to_purge.lock().is_empty() => return Ok(PurgeNeed::Checkpoint),
+            Stage::Repacking(_) if !writer.objects_to_purge.lock().is_empty() => return Ok(NextPurgeStep::Checkpoint),
             Stage::Repacking(repacked) => {
                 let all = ObjectName::default()..self.names.end;
                 self.stage = Stage::Checking(Window::of(writer, std::mem::take(repacked), all));
@@ -114,7 +114,7 @@ impl BucketPurge {
                 self.stage = Stage::BetweenWindows;
             }
         }
-        Ok(PurgeNeed::Step)
+        Ok(NextPurgeStep::Step)
     }
 
     fn find_due(&mut self, writer: &LeaderWriter) {

@@ -19,7 +19,8 @@ use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::{Offset, PartitionId, SortedSet};
 use oncelog_store::disk::Disk;
 use oncelog_store::log::repair::{
-    self, ChosenOutcome, IncompleteTxn, LogPlan, LogState, LossPolicy, MendKind, ReportWording, UnknownOutcome,
+    self, ChosenOutcome, IncompleteTxn, LogRepairPlan, LossPolicy, RepairInputs, RepairKind, ReportWording,
+    UnknownOutcome,
 };
 use oncelog_store::log::{CrashTail, DirOwner, LogFacts, dir_owner};
 use oncelog_store::meta::encode_commit;
@@ -45,7 +46,7 @@ pub struct LogRepair {
     pub is_complete: bool,
     /// The offsets that become gaps.
     pub lost: Vec<Range<Offset>>,
-    /// See [`LogPlan`].
+    /// See [`LogRepairPlan`].
     pub incomplete: Vec<IncompleteTxn>,
     pub unnamed: Vec<Range<Offset>>,
     pub unknown: Vec<UnknownOutcome>,
@@ -134,7 +135,7 @@ fn repair_logs(
             Err(StoreError::Damaged(damage)) => {
                 replicated_state.cache.check()?;
                 replicated_state.state.lock().directory.put_back(&log.dir, &log.files);
-                Some(log.report(LogPlan::refused(damage.why)))
+                Some(log.report(LogRepairPlan::refused(damage.why)))
             }
             repair => repair?,
         };
@@ -171,7 +172,7 @@ impl Log<'_> {
         // No crash changes a byte of a replicated file, so zeros at a log's end were records.
         let tail = if is_in(Bug::LostEndTakenForTorn) { CrashTail::MayBeTorn } else { CrashTail::AsWritten };
         let facts = LogFacts { tail, ..LogFacts::after_crash(self.row, &self.starts) };
-        let state = LogState::of(self.rows, (self.part, self.row), dir, facts, self.chosen);
+        let state = RepairInputs::of(self.rows, (self.part, self.row), dir, facts, self.chosen);
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let plan = repair::plan(&disk, dir, &state, None)?;
         let damaged = self.lost_paths();
@@ -206,10 +207,10 @@ impl Log<'_> {
         replicated_state.state.lock().apply(&commit).map_err(unreadable)
     }
 
-    fn report(&self, plan: LogPlan) -> LogRepair {
+    fn report(&self, plan: LogRepairPlan) -> LogRepair {
         let if_open = "the restore aborts it, unless its commit was decided";
         let wording = ReportWording { rows: self.rows, losses: LossPolicy::Accept, without_backup: None, if_open };
-        let lost = plan.mends.iter().filter(|mend| matches!(mend.kind, MendKind::Lost(_)));
+        let lost = plan.mends.iter().filter(|mend| matches!(mend.kind, RepairKind::Lost(_)));
         LogRepair {
             dir: self.dir.clone(),
             is_complete: plan.is_complete(LossPolicy::Accept),

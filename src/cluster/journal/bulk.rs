@@ -13,7 +13,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::disk::FlushedAppends;
 
-use crate::checkpoints::lifetime::{RecordLifetime, topic_at};
+use crate::checkpoints::lifetime::{RecordRetention, topic_at};
 use crate::checkpoints::packing::pack;
 use crate::journal::format::{Entry, FileNumber, PAGED, Piece};
 use crate::journal::writer::{LeaderWriter, OpenName};
@@ -106,8 +106,8 @@ impl LeaderWriter {
     }
 
     /// That of a file whose appends are to be uploaded.
-    pub fn lifetime_of(&self, file: FileNumber) -> RecordLifetime {
-        self.file(file).map_or(RecordLifetime::Unknown, |replicated| replicated.content.lock().lifetime)
+    pub fn lifetime_of(&self, file: FileNumber) -> RecordRetention {
+        self.file(file).map_or(RecordRetention::Unknown, |replicated| replicated.content.lock().lifetime)
     }
 
     fn file(&self, file: FileNumber) -> Option<Arc<ReplicatedFile>> {
@@ -151,7 +151,7 @@ enum Kind {
 }
 
 /// One object before its upload.
-pub struct PendingPack {
+pub struct PendingUploadObject {
     writer: Arc<LeaderWriter>,
     kind: Kind,
     object: OpenName,
@@ -161,7 +161,7 @@ pub struct PendingPack {
     pieces: Vec<Piece>,
 }
 
-impl PendingPack {
+impl PendingUploadObject {
     /// Reads the next unsent bytes of as many files as fit. Returns `None` if there are none.
     pub fn of(writer: &Arc<LeaderWriter>, files: &[FileNumber]) -> io::Result<Option<Self>> {
         Self::read(writer, files, Kind::Appends, writer.replicated_state.sizes().pack_bytes())

@@ -16,7 +16,7 @@ use oncelog_store::names::CHUNKS;
 
 use crate::cache::chunks::as_usize;
 use crate::cache::downloads::{Priority, as_io};
-use crate::journal::bulk::PendingPack;
+use crate::journal::bulk::PendingUploadObject;
 use crate::journal::format::Entry;
 use crate::journal::writer::LeaderWriter;
 use crate::state::file::ReplicatedFile;
@@ -322,7 +322,9 @@ impl File for Handle {
     fn sync_data(&self) -> io::Result<()> {
         let end = self.replicated.size();
         while self.sending == Sending::Bulk && self.unsent(end) > self.replicated_state().sizes().part_bytes {
-            let Some(pack) = PendingPack::of_rewritten(&self.writer, self.replicated.number)? else { return Ok(()) };
+            let Some(pack) = PendingUploadObject::of_rewritten(&self.writer, self.replicated.number)? else {
+                return Ok(());
+            };
             pack.upload()?;
         }
         while self.unsent(end) > 0 {

@@ -6,7 +6,9 @@ use std::sync::atomic::Ordering;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
-use oncelog_store::meta::{CatalogChange, ClientRules, MetaReplica, catalog_change, changes_rules, deletes_topic};
+use oncelog_store::meta::{
+    CatalogChange, FollowerAccessRules, MetaReplica, catalog_change, changes_rules, deletes_topic,
+};
 
 use crate::ClusterSetup;
 use crate::checkpoints::manifest::Manifest;
@@ -17,9 +19,9 @@ use crate::journal::format::{Entry, Frame};
 use crate::journal::queue::is_change;
 use crate::journal::writer::LeaderWriter;
 use crate::members::settings::AclStrictness;
-use crate::members::{MemberCondition, announce};
+use crate::members::{BrokerCondition, announce};
 use crate::services::backend::{
-    DatabaseTimeline, FramePosition, FrameRow, HaltReason, MemberRoster, SharedJournal, Unavailable,
+    BrokerRoster, DatabaseTimeline, FramePosition, FrameRow, HaltReason, SharedJournal, Unavailable,
 };
 use crate::services::bucket::Bucket;
 use crate::state::notes::{NO_STANDBY, timeline_noted_by};
@@ -228,7 +230,7 @@ impl JournalFollower {
         matches!(self.step, Step::Claim(_))
     }
 
-    pub fn announce(&mut self, condition: MemberCondition) -> Result<MemberRoster, Unavailable> {
+    pub fn announce(&mut self, condition: BrokerCondition) -> Result<BrokerRoster, Unavailable> {
         announce(&mut *self.chain.journal, &self.replicated_state.setup, false, self.chain.confirmed.number, condition)
     }
 
@@ -252,7 +254,7 @@ impl JournalFollower {
     }
 
     /// Returns the credentials and ACLs at first, and whenever an applied frame may have changed them.
-    pub fn new_rules(&mut self) -> Result<Option<ClientRules>, StoreError> {
+    pub fn new_rules(&mut self) -> Result<Option<FollowerAccessRules>, StoreError> {
         let rules =
             self.has_new_rules.then(|| self.replicated_state.with_replica(MetaReplica::client_rules)).transpose()?;
         self.has_new_rules = false;

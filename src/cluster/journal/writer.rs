@@ -13,7 +13,7 @@ use oncelog_store::StoreError;
 
 use crate::checkpoints::checkpoint::LastCheckpoint;
 use crate::checkpoints::garbage::LastCollection;
-use crate::checkpoints::lifetime::TopicLifetimes;
+use crate::checkpoints::lifetime::RetentionLookup;
 use crate::checkpoints::packing::Usage;
 use crate::checkpoints::purge::LastPurge;
 use crate::checkpoints::tails::{Deletion, Saved};
@@ -21,8 +21,8 @@ use crate::journal::bulk::Meter;
 use crate::journal::chain::{Chain, Resync};
 use crate::journal::format::{Entry, Frame, ObjectName};
 use crate::journal::queue::{Taken, is_change};
-use crate::members::{BrokerDescription, MemberCondition, announce, stopped_row};
-use crate::services::backend::{FramePosition, FrameRow, MemberRoster, Outage, SharedJournal, Unavailable};
+use crate::members::{BrokerCondition, BrokerDescription, announce, stopped_row};
+use crate::services::backend::{BrokerRoster, FramePosition, FrameRow, Outage, SharedJournal, Unavailable};
 use crate::state::replicated_state::{LockedState, ReplicatedState};
 
 const LONGEST_PAUSE_MS: u64 = 250;
@@ -53,7 +53,7 @@ pub struct LeaderWriter {
     pub(crate) last_checkpoint: Mutex<Option<LastCheckpoint>>,
     pub(crate) last_collection: Mutex<Option<LastCollection>>,
     pub(crate) last_purge: Mutex<Option<LastPurge>>,
-    pub(crate) lifetimes: OnceLock<TopicLifetimes>,
+    pub(crate) lifetimes: OnceLock<RetentionLookup>,
     /// The objects that a purge has found to be partly unused, and that no checkpoint has repacked since.
     pub(crate) objects_to_purge: Mutex<SortedMap<ObjectName, Usage>>,
     /// Whether the journal is known to lead to all that the bucket had after the claim.
@@ -339,7 +339,7 @@ impl LeaderWriter {
     }
 
     /// Returns the other members after a resignation. With a condition, it also renews this broker's row as a follower's.
-    pub fn remaining_members(&self, renewal: Option<MemberCondition>) -> Result<Vec<BrokerDescription>, Unavailable> {
+    pub fn remaining_members(&self, renewal: Option<BrokerCondition>) -> Result<Vec<BrokerDescription>, Unavailable> {
         let mut control = self.control.lock();
         let roster = match renewal {
             Some(condition) => {
@@ -400,7 +400,7 @@ impl LeaderWriter {
     }
 
     /// Renews this broker's row and measures the journal. If the cluster is halted, this leader ends.
-    pub fn announce(&self, condition: MemberCondition) -> Result<MemberRoster, Unavailable> {
+    pub fn announce(&self, condition: BrokerCondition) -> Result<BrokerRoster, Unavailable> {
         let mut control = self.control.lock();
         // A row that was withdrawn must not come back.
         if let Some(error) = self.ended.get() {

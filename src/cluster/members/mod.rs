@@ -9,8 +9,8 @@ use oncelog_engine::fields::{RowReader, RowWriter};
 
 use crate::ClusterSetup;
 use crate::journal::format::decode_list;
-use crate::members::settings::MemberSettings;
-use crate::services::backend::{MemberRoster, RosterRow, SharedJournal, Unavailable};
+use crate::members::settings::PublishedSettings;
+use crate::services::backend::{BrokerRoster, RosterRow, SharedJournal, Unavailable};
 use crate::state::notes::PossibleLoss;
 
 const VERSION: u8 = 1;
@@ -32,34 +32,34 @@ pub struct BrokerDescription {
     pub format: u8,
     pub release: String,
     /// `None` for a command, and for a member that is [too old](Self::is_too_old).
-    pub contact: Option<MemberContact>,
-    pub condition: MemberCondition,
+    pub contact: Option<BrokerContact>,
+    pub condition: BrokerCondition,
 }
 
 /// How a member is reached. It stays the same for the life of a process.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct MemberContact {
+pub struct BrokerContact {
     pub rack: Option<String>,
     /// The advertised address of each listener, by its name.
-    pub listeners: Vec<(String, MemberAddress)>,
-    pub tunnel: MemberAddress,
+    pub listeners: Vec<(String, BrokerAddress)>,
+    pub tunnel: BrokerAddress,
     /// The SHA-256 of the certificate that it presents in tunnels.
     pub certificate: [u8; 32],
     /// It logs no client in once it has not been up to date for this long.
     pub lease_ms: i64,
     /// `None` for a member that is [too old](BrokerDescription::is_too_old).
-    pub settings: Option<Arc<MemberSettings>>,
+    pub settings: Option<Arc<PublishedSettings>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct MemberAddress {
+pub struct BrokerAddress {
     pub host: String,
     pub port: u16,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
-pub struct MemberCondition {
+pub struct BrokerCondition {
     pub standing: CacheWarmth,
     /// Whether a follower has not reached the leader yet, or not for long. Clients are not sent to it then.
     pub is_isolated: bool,
@@ -162,7 +162,7 @@ impl CacheWarmth {
     }
 }
 
-impl MemberCondition {
+impl BrokerCondition {
     /// One word for an operator.
     pub fn as_str(self) -> &'static str {
         if self.eligibility.is_refused() {
@@ -175,14 +175,14 @@ impl MemberCondition {
     }
 }
 
-impl std::fmt::Display for MemberAddress {
+impl std::fmt::Display for BrokerAddress {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { host, port } = self;
         if host.contains(':') { write!(out, "[{host}]:{port}") } else { write!(out, "{host}:{port}") }
     }
 }
 
-impl MemberAddress {
+impl BrokerAddress {
     fn is_loopback(&self) -> bool {
         self.host == "localhost" || self.host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
     }
@@ -196,15 +196,15 @@ impl MemberAddress {
     }
 }
 
-impl MemberContact {
-    pub fn listener(&self, name: &str) -> Option<&MemberAddress> {
+impl BrokerContact {
+    pub fn listener(&self, name: &str) -> Option<&BrokerAddress> {
         self.listeners.iter().find(|(own, _)| own == name).map(|(_, address)| address)
     }
 
     /// Returns a listener's name and address that `other` advertises too. A loopback address does not count if clients have
     /// another listener, because every container has `localhost:9092` by default.
-    pub fn clash_with(&self, other: &Self) -> Option<&(String, MemberAddress)> {
-        let is_shared = |(_, own): &&(String, MemberAddress)| other.listeners.iter().any(|(_, address)| address == own);
+    pub fn clash_with(&self, other: &Self) -> Option<&(String, BrokerAddress)> {
+        let is_shared = |(_, own): &&(String, BrokerAddress)| other.listeners.iter().any(|(_, address)| address == own);
         let has_own = !self.listeners.iter().all(|listener| is_shared(&listener));
         self.listeners.iter().filter(is_shared).find(|(_, address)| !(has_own && address.is_loopback()))
     }
@@ -219,8 +219,8 @@ impl MemberContact {
         let rack = from.optional_text()?.map(str::to_owned);
         let certificate = from.array()?;
         let lease_ms = from.i64()?;
-        let tunnel = MemberAddress::decode(from)?;
-        let listeners = decode_list(from, |from| Some((from.text()?.to_owned(), MemberAddress::decode(from)?)))?;
+        let tunnel = BrokerAddress::decode(from)?;
+        let listeners = decode_list(from, |from| Some((from.text()?.to_owned(), BrokerAddress::decode(from)?)))?;
         Some(Self { rack, listeners, tunnel, certificate, lease_ms, settings: None })
     }
 }
@@ -234,17 +234,17 @@ impl BrokerDescription {
         let format = from.u8()?;
         let release = from.text()?.to_owned();
         let (contact, condition) = match from.is_empty() {
-            true => (None, MemberCondition::default()),
+            true => (None, BrokerCondition::default()),
             false => {
                 let standing = *CacheWarmth::ALL.get(usize::from(from.u8()?))?;
                 let is_isolated = from.u8()? != 0;
                 let lag_ms = from.i64()?;
-                let contact = MemberContact::decode(from)?;
+                let contact = BrokerContact::decode(from)?;
                 let served = from.array().zip(from.array()).map(|(partitions, bytes)| ServedReads {
                     partitions: u32::from_be_bytes(partitions),
                     bytes: u64::from_be_bytes(bytes),
                 });
-                let settings = MemberSettings::decode(from).map(Arc::new);
+                let settings = PublishedSettings::decode(from).map(Arc::new);
                 let eligibility =
                     from.u8().and_then(|at| LeadEligibility::ALL.get(usize::from(at)).copied()).unwrap_or_default();
                 let is_sending = from.u8().is_some_and(|byte| byte != 0);
@@ -257,7 +257,7 @@ impl BrokerDescription {
                     .i64()
                     .zip(from.i64())
                     .map(|(since_wall_ms, found_wall_ms)| PossibleLoss { since_wall_ms, found_wall_ms });
-                let condition = MemberCondition {
+                let condition = BrokerCondition {
                     standing,
                     is_isolated,
                     lag_ms,
@@ -271,24 +271,24 @@ impl BrokerDescription {
                     is_recovering: from.u8().is_some_and(|byte| byte != 0),
                     joined_at: from.i64().unwrap_or(0),
                 };
-                (Some(MemberContact { settings, ..contact }), condition)
+                (Some(BrokerContact { settings, ..contact }), condition)
             }
         };
         Some(Self { node: member.node, writer: member.writer, leads, position, format, release, contact, condition })
     }
 
     /// Describes all members. Of those that claim to lead, only the one that has come furthest does.
-    pub fn all(roster: &MemberRoster) -> Vec<Self> {
+    pub fn all(roster: &BrokerRoster) -> Vec<Self> {
         let mut all: Vec<Self> = roster.members.iter().filter_map(Self::of).collect();
         let newest = all.iter().filter(|member| member.leads).map(|member| member.position).max();
         for deposed in all.iter_mut().filter(|member| member.leads && Some(member.position) != newest) {
             deposed.leads = false;
-            deposed.condition = MemberCondition::default();
+            deposed.condition = BrokerCondition::default();
         }
         all
     }
 
-    pub fn settings(&self) -> Option<&MemberSettings> {
+    pub fn settings(&self) -> Option<&PublishedSettings> {
         self.contact.as_ref()?.settings.as_deref()
     }
 
@@ -314,8 +314,8 @@ pub(crate) fn announce(
     setup: &ClusterSetup,
     leads: bool,
     position: i64,
-    condition: MemberCondition,
-) -> Result<MemberRoster, Unavailable> {
+    condition: BrokerCondition,
+) -> Result<BrokerRoster, Unavailable> {
     let mut body = RowWriter::versioned(VERSION);
     body.u8(leads.into()).i64(position).u8(setup.format).text(env!("CARGO_PKG_VERSION"));
     if let Some(contact) = &setup.contact {

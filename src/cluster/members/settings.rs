@@ -24,7 +24,7 @@ pub enum AclStrictness {
 
 /// What a broker publishes of its configuration. It holds no secret, and no name of a user.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct MemberSettings {
+pub struct PublishedSettings {
     pub strictness: AclStrictness,
     pub transaction_version: i16,
     /// Short texts for an operator, by the setting's key. Two are equal only if the settings are.
@@ -78,7 +78,7 @@ impl AclStrictness {
     }
 }
 
-impl MemberSettings {
+impl PublishedSettings {
     /// The key of the default for topics. It has a value only if that is `read_committed`.
     pub const ISOLATION: &str = "topics.isolation_level";
 

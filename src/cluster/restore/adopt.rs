@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
@@ -41,7 +41,7 @@ pub struct NodeAdoption<'a> {
     pub paths: &'a [String],
     pub is_draft: bool,
     /// `None` for a final move, which fences nobody.
-    pub loss: Option<&'a LossNote>,
+    pub loss: Option<&'a RestoreLossNote>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

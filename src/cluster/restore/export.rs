@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_store::StoreError;
-use oncelog_store::disk::{Disk, ExcludedOutsiders, File};
+use oncelog_store::disk::{DeniedFileUsers, Disk, File};
 use oncelog_store::meta::MetaReplica;
 use oncelog_store::names::{DAMAGE_DIR, LOSS_NOTES, META};
 
@@ -143,7 +143,7 @@ fn copy_meta(setup: &ClusterSetup, to: &dyn Disk) -> io::Result<()> {
     let mut at = 0;
     let from = setup.cache.open(name)?;
     let copy = to.create(name)?;
-    to.make_private(name, ExcludedOutsiders::OthersAndGroup)?;
+    to.make_private(name, DeniedFileUsers::OthersAndGroup)?;
     loop {
         match from.read_at(&mut bytes, at)? {
             0 => return Ok(()),

@@ -23,12 +23,12 @@ const TAKE_OVER_LEASES: i64 = 4;
 
 /// The settings of a leader that say how soon the bucket shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LeaderPace {
+pub struct LeaderIntervals {
     pub checkpoint_interval_ms: i64,
     pub lease_ms: i64,
 }
 
-impl LeaderPace {
+impl LeaderIntervals {
     /// The pause between two signs.
     pub fn period_ms(self) -> i64 {
         self.checkpoint_interval_ms.clamp(SHORTEST_PERIOD_MS, LONGEST_PERIOD_MS)
@@ -47,7 +47,7 @@ pub struct HeartbeatObject {
     /// Its last confirmed frame.
     pub at: FramePosition,
     pub wall_ms: i64,
-    pub pace: LeaderPace,
+    pub pace: LeaderIntervals,
     /// Whether it has not reached its database for a lease.
     pub is_cut_off: bool,
     /// The number of its last frame that has changed a file or a row. Earlier releases do not say it.
@@ -87,7 +87,7 @@ impl HeartbeatObject {
                 node: from.i32()?,
                 at: FramePosition { number: from.i64()?, writer: from.i64()?, lap: from.i64()? },
                 wall_ms: from.i64()?,
-                pace: LeaderPace { checkpoint_interval_ms: from.i64()?, lease_ms: from.i64()? },
+                pace: LeaderIntervals { checkpoint_interval_ms: from.i64()?, lease_ms: from.i64()? },
                 is_cut_off: from.u8()? != 0,
                 last_change: from.i64(),
             })
@@ -104,18 +104,18 @@ impl LeaderWriter {
 
 /// Writes the signs of one leader.
 pub struct HeartbeatWriter {
-    pace: LeaderPace,
+    pace: LeaderIntervals,
     next_counter: i64,
     /// The sign that the next one replaces.
     last: Option<ObjectName>,
 }
 
 impl HeartbeatWriter {
-    pub fn new(pace: LeaderPace) -> Self {
+    pub fn new(pace: LeaderIntervals) -> Self {
         Self { pace, next_counter: 0, last: None }
     }
 
-    pub fn pace(&self) -> LeaderPace {
+    pub fn pace(&self) -> LeaderIntervals {
         self.pace
     }
 

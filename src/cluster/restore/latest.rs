@@ -3,7 +3,7 @@
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
-use super::RescueUse;
+use super::EmergencySnapshotUse;
 use super::choice::{find_rescues, unless_damaged};
 use super::plan::FORKED;
 use super::receipt::{Earlier, Provenance, Receipt};
@@ -55,13 +55,13 @@ pub(super) struct UnusedRoot {
 /// The state of the search.
 struct Search<'a, 'b> {
     states: &'a mut States<'b>,
-    rescue: RescueUse,
+    rescue: EmergencySnapshotUse,
     damage: Vec<Damage>,
 }
 
 impl Latest {
     pub(super) fn find(states: &mut States<'_>) -> Result<Self, StoreError> {
-        let mut search = Search { states, rescue: RescueUse::None, damage: Vec::new() };
+        let mut search = Search { states, rescue: EmergencySnapshotUse::None, damage: Vec::new() };
         let (state, at) = search.run()?;
         let Search { states, rescue, damage } = search;
         let mut given_up: Vec<String> = damage.iter().map(Damage::text).collect();
@@ -89,7 +89,7 @@ impl Latest {
         let found = &self.provenance;
         let has_run = survey.sign_names.last().is_some_and(|sign| sign.claim > root.at.number)
             || !survey.bucket.times_before_deletions(&[root])?.is_empty();
-        let is_alone = found.rescue == RescueUse::None && found.given_up.is_empty() && !has_run;
+        let is_alone = found.rescue == EmergencySnapshotUse::None && found.given_up.is_empty() && !has_run;
         if !(root.is_root && is_alone && self.state.source == StateSource::checkpoint(root)) {
             return Ok(());
         }
@@ -118,7 +118,7 @@ impl Search<'_, '_> {
         let rescues = find_rescues(&self.states.survey.bucket, newest)?;
         let mut rescued = rescues.newest_whole;
         if rescued.take_if(|it| !it.goes_beyond(newest.at) && !is_in(Bug::StaleRescueRestored)).is_some() {
-            self.rescue = RescueUse::PassedOver(FORKED);
+            self.rescue = EmergencySnapshotUse::PassedOver(FORKED);
         }
         let mut found = None;
         if let Some(database) = &mut self.states.survey.database
@@ -129,19 +129,19 @@ impl Search<'_, '_> {
             let is_forked = rescued.as_ref().map_or(Ok(false), |it| database.contains(it.own.at).map(|has| !has))?;
             found = self.end_of_journal(last)?.map(|state| (state, last));
             if found.is_some() && is_forked {
-                self.rescue = RescueUse::PassedOver(FORKED);
+                self.rescue = EmergencySnapshotUse::PassedOver(FORKED);
             }
         }
         let (state, at) = match (found, rescued) {
             (Some(found), _) => found,
             (None, Some(rescued)) => {
-                self.rescue = RescueUse::Used;
+                self.rescue = EmergencySnapshotUse::Used;
                 (self.states.examine(StateSource::Rescue(rescued.own))?, rescued.own.at)
             }
             (None, None) => (self.states.examine(StateSource::checkpoint(newest))?, newest.at),
         };
-        if self.rescue == RescueUse::None && self.states.survey.has_waiting_rescue()? {
-            self.rescue = RescueUse::PassedOver(FORKED);
+        if self.rescue == EmergencySnapshotUse::None && self.states.survey.has_waiting_rescue()? {
+            self.rescue = EmergencySnapshotUse::PassedOver(FORKED);
         }
         self.note_damage(at, rescues.damage)?;
         Ok((state, at))

@@ -12,7 +12,7 @@ use crate::journal::format::{FORMAT, RetainedCheckpoint};
 use crate::services::backend::{BucketObjects, SharedJournal};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ReachableKind {
+pub enum RestorePointKind {
     Checkpoint,
     /// A checkpoint that a command has written.
     Root,
@@ -25,23 +25,23 @@ pub enum ReachableKind {
 
 /// `--at` reaches every time from the first to the last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ReachableState {
+pub struct RestorePoint {
     pub last_wall_ms: i64,
     pub first_wall_ms: i64,
-    pub kind: ReachableKind,
+    pub kind: RestorePointKind,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReachableStates {
+pub struct RestorePoints {
     pub cluster_id: String,
     /// Oldest first.
-    pub states: Vec<ReachableState>,
+    pub states: Vec<RestorePoint>,
     /// The time of the newest checkpoint or rescue of which the bucket has all objects.
     pub whole_wall_ms: Option<i64>,
 }
 
-impl ReachableState {
-    fn at(wall_ms: i64, kind: ReachableKind) -> Self {
+impl RestorePoint {
+    fn at(wall_ms: i64, kind: RestorePointKind) -> Self {
         Self { first_wall_ms: wall_ms, last_wall_ms: wall_ms, kind }
     }
 }
@@ -50,7 +50,7 @@ impl ReachableState {
 pub fn reachable_states(
     objects: &Arc<dyn BucketObjects>,
     journal: Option<Box<dyn SharedJournal>>,
-) -> Result<ReachableStates, StoreError> {
+) -> Result<RestorePoints, StoreError> {
     let (bucket, database) = match journal {
         Some(journal) => find_cluster_in(objects, journal, FORMAT)?,
         None => (find_bucket(objects, None)?, None),
@@ -59,35 +59,35 @@ pub fn reachable_states(
     let mut states = Vec::from_iter(of_journal(&mut survey)?);
     let tails = reaches(&survey.bucket.tails()?);
     for checkpoint in &survey.manifests.checkpoints {
-        let kind = if checkpoint.is_root { ReachableKind::Root } else { ReachableKind::Checkpoint };
-        states.push(ReachableState::at(checkpoint.wall_ms, kind));
+        let kind = if checkpoint.is_root { RestorePointKind::Root } else { RestorePointKind::Checkpoint };
+        states.push(RestorePoint::at(checkpoint.wall_ms, kind));
         if let Some(&last_wall_ms) = tails.get(&checkpoint.at.number).filter(|reach| **reach > checkpoint.wall_ms) {
-            states.push(ReachableState { first_wall_ms: checkpoint.wall_ms, last_wall_ms, kind: ReachableKind::Tail });
+            states.push(RestorePoint { first_wall_ms: checkpoint.wall_ms, last_wall_ms, kind: RestorePointKind::Tail });
         }
     }
     let usable = usable_rescue(&survey)?;
     for own in survey.rescues()? {
         let own = usable.filter(|usable| usable.at == own.at).unwrap_or(own);
-        states.push(ReachableState::at(own.wall_ms, ReachableKind::Rescue));
+        states.push(RestorePoint::at(own.wall_ms, RestorePointKind::Rescue));
     }
     let whole_wall_ms = newest_whole(&survey)?.map(|whole| whole.wall_ms);
     let is_unlisted = |wall_ms: &i64| !states.iter().any(|state| state.first_wall_ms == *wall_ms);
     states.extend(
-        whole_wall_ms.filter(is_unlisted).map(|wall_ms| ReachableState::at(wall_ms, ReachableKind::Checkpoint)),
+        whole_wall_ms.filter(is_unlisted).map(|wall_ms| RestorePoint::at(wall_ms, RestorePointKind::Checkpoint)),
     );
     states.sort();
-    Ok(ReachableStates { cluster_id: survey.bucket.id().to_owned(), states, whole_wall_ms })
+    Ok(RestorePoints { cluster_id: survey.bucket.id().to_owned(), states, whole_wall_ms })
 }
 
-fn of_journal(survey: &mut Survey) -> Result<Option<ReachableState>, StoreError> {
+fn of_journal(survey: &mut Survey) -> Result<Option<RestorePoint>, StoreError> {
     let last_wall_ms = survey.database.as_mut().map(|database| database.last_wall_ms()).transpose()?.flatten();
     for at in survey.bases_in_journal()? {
         if let Some((base, last_wall_ms)) = survey.manifests.startable(&survey.bucket, at)?.zip(last_wall_ms) {
             let last_wall_ms = last_wall_ms.max(base.wall_ms);
-            return Ok(Some(ReachableState {
+            return Ok(Some(RestorePoint {
                 first_wall_ms: base.wall_ms,
                 last_wall_ms,
-                kind: ReachableKind::Journal,
+                kind: RestorePointKind::Journal,
             }));
         }
     }

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_engine::log::loss::{EndCertainty, LossNote};
+use oncelog_engine::log::loss::{EndCertainty, RestoreLossNote};
 use oncelog_store::disk::Disk;
 use oncelog_store::log::last_write;
 use oncelog_store::names::LOSS_NOTES;
@@ -13,7 +13,7 @@ use oncelog_store::{StoreError, restored};
 use super::choice::unless_damaged;
 use super::latest::Latest;
 use super::states::{SavedState, StateSource, States};
-use super::{RescueUse, RestoreRequest, refused};
+use super::{EmergencySnapshotUse, RestoreRequest, refused};
 use crate::CommandProgress;
 use crate::cache::view::CachedLogView;
 use crate::services::backend::HaltReason;
@@ -24,17 +24,17 @@ use crate::state::replicated_state::ReplicatedState;
 const DOUBT_MS: i64 = 7 * 86_400_000;
 
 pub(super) struct Notes {
-    pub(super) of_chosen: LossNote,
+    pub(super) of_chosen: RestoreLossNote,
     /// For the root with which `--at` can undo the restore.
-    pub(super) of_latest: LossNote,
+    pub(super) of_latest: RestoreLossNote,
 }
 
 /// The loss is unknown if its note cannot be read, or if an earlier release has set the mark without one.
-pub(super) fn notes_in(replicated_state: &Arc<ReplicatedState>) -> Vec<LossNote> {
+pub(super) fn notes_in(replicated_state: &Arc<ReplicatedState>) -> Vec<RestoreLossNote> {
     let is_marked = replicated_state.is_marked_restored();
     match restored::notes(&CachedLogView::for_reading(replicated_state, LOSS_NOTES)) {
         Ok(notes) if !(is_marked && notes.is_empty()) => notes,
-        Ok(_) | Err(_) => vec![LossNote::unknown(0)],
+        Ok(_) | Err(_) => vec![RestoreLossNote::unknown(0)],
     }
 }
 
@@ -54,11 +54,14 @@ pub(super) fn notes(
     let doubt_ms = latest.state.doubt.filter(is_open).map(|doubt| doubt.since_wall_ms);
     let since = |state: &SavedState| {
         let since_wall_ms = Some(state.wall_ms.min(doubt_ms.unwrap_or(i64::MAX)));
-        LossNote { since_wall_ms, ..LossNote::unknown(now_ms) }
+        RestoreLossNote { since_wall_ms, ..RestoreLossNote::unknown(now_ms) }
     };
     let mut of_latest = since(&latest.state);
-    let mut of_chosen =
-        LossNote { size: request.gap_size, changelogs: request.changelogs.iter().cloned().collect(), ..since(chosen) };
+    let mut of_chosen = RestoreLossNote {
+        size: request.gap_size,
+        changelogs: request.changelogs.iter().cloned().collect(),
+        ..since(chosen)
+    };
     let is_all_read = add_visible_ends(&mut of_chosen, states, &latest.state, chosen)?;
     if doubt_ms.is_none() && is_whole(states, latest)? {
         of_latest.make_certain(&[], &[]);
@@ -74,7 +77,10 @@ pub(super) fn notes(
 fn is_whole(states: &mut States<'_>, latest: &Latest) -> Result<bool, StoreError> {
     let Latest { state, provenance, unused_root, .. } = latest;
     let has_lost = provenance.led_until_wall_ms.is_some() || !provenance.given_up.is_empty();
-    if has_lost || provenance.rescue != RescueUse::None || !state.notes.iter().all(LossNote::has_lost_nothing) {
+    if has_lost
+        || provenance.rescue != EmergencySnapshotUse::None
+        || !state.notes.iter().all(RestoreLossNote::has_lost_nothing)
+    {
         return Ok(false);
     }
     if let Some(root) = unused_root {
@@ -92,7 +98,7 @@ fn is_whole(states: &mut States<'_>, latest: &Latest) -> Result<bool, StoreError
 
 /// Reads the end of each log whose last segment differs in the latest state. Returns whether all could be read.
 fn add_visible_ends(
-    note: &mut LossNote,
+    note: &mut RestoreLossNote,
     states: &mut States<'_>,
     latest: &SavedState,
     chosen: &SavedState,

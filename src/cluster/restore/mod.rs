@@ -48,7 +48,7 @@ use oncelog_store::log::repair::ChosenOutcome;
 
 use crate::gaps::{self, LogRepair};
 use crate::journal::follower::first_row;
-use crate::restore::heartbeat_objects::LeaderPace;
+use crate::restore::heartbeat_objects::LeaderIntervals;
 use crate::services::backend::{BucketObjects, HaltReason};
 use crate::{ClusterSetup, CommandProgress};
 use database::{LEADING, find_cluster};
@@ -87,7 +87,7 @@ pub struct RestoreResult {
     pub wall_ms: i64,
     /// Whether it includes all frames that the database still had.
     pub has_journal: bool,
-    pub rescue: RescueUse,
+    pub rescue: EmergencySnapshotUse,
     /// The time of the latest state, if an earlier one was chosen.
     pub undo_wall_ms: Option<i64>,
     /// The time of a state before a deletion that is later than the restored one. Only `--at` chooses it, because it
@@ -113,7 +113,7 @@ pub struct RestoreResult {
 
 /// What a restore does with the state that a leader has saved without its database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RescueUse {
+pub enum EmergencySnapshotUse {
     /// There is none, or the restore has no need of it.
     None,
     Used,
@@ -216,7 +216,7 @@ pub fn leave(
     }
     let mut plan = Plan::make(setup, survey, request, &mut Objections::Refuse, progress)?;
     let RestoreResult { has_journal, led_until_wall_ms, rescue, .. } = plan.outcome;
-    let is_whole = has_journal && led_until_wall_ms.is_none() && rescue == RescueUse::None;
+    let is_whole = has_journal && led_until_wall_ms.is_none() && rescue == EmergencySnapshotUse::None;
     // The losses of a restore after which no broker has run are not those of this move.
     if !is_whole && plan.latest.unused_root.is_none() {
         return refused(LOST_FRAMES);
@@ -239,8 +239,8 @@ pub fn leave(
 }
 
 impl RestoreRequest {
-    fn pace(self) -> LeaderPace {
-        LeaderPace { checkpoint_interval_ms: self.checkpoint_interval_ms, lease_ms: self.lease_ms.cast_signed() }
+    fn pace(self) -> LeaderIntervals {
+        LeaderIntervals { checkpoint_interval_ms: self.checkpoint_interval_ms, lease_ms: self.lease_ms.cast_signed() }
     }
 }
 

@@ -12,7 +12,7 @@ use super::lost_ends::{self, Notes};
 use super::receipt::Earlier;
 use super::states::{SavedState, StateSource, States};
 use super::survey::Survey;
-use super::{RescueUse, RestoreFencing, RestoreRequest, RestoreResult, refused, timestamp};
+use super::{EmergencySnapshotUse, RestoreFencing, RestoreRequest, RestoreResult, refused, timestamp};
 use crate::journal::format::RetainedCheckpoint;
 use crate::services::backend::HaltReason;
 use crate::{ClusterSetup, CommandProgress};
@@ -211,11 +211,15 @@ impl Planner<'_> {
         // The state before a deletion can be later than what a restore takes for the latest.
         let replaced = Some(latest).filter(|latest| chosen.earlier.is_some() && state.wall_ms <= latest.wall_ms);
         let rescue = match provenance.rescue {
-            RescueUse::Used if chosen.earlier.is_some() => RescueUse::None,
-            RescueUse::PassedOver(_) if chosen.earlier.is_some() && self.rescue_at(state.wall_ms)?.is_some() => {
-                RescueUse::Used
+            EmergencySnapshotUse::Used if chosen.earlier.is_some() => EmergencySnapshotUse::None,
+            EmergencySnapshotUse::PassedOver(_)
+                if chosen.earlier.is_some() && self.rescue_at(state.wall_ms)?.is_some() =>
+            {
+                EmergencySnapshotUse::Used
             }
-            RescueUse::None | RescueUse::Used | RescueUse::PassedOver(_) => provenance.rescue,
+            EmergencySnapshotUse::None | EmergencySnapshotUse::Used | EmergencySnapshotUse::PassedOver(_) => {
+                provenance.rescue
+            }
         };
         Ok(RestoreResult {
             cluster_id: self.states.survey.bucket.id().to_owned(),
@@ -282,7 +286,7 @@ impl Planner<'_> {
             Some("--at leaves out all that came later")
         } else if outcome.missing_objects > 0 || !outcome.given_up.is_empty() {
             Some("a part of the cluster's data is missing or damaged")
-        } else if outcome.rescue != RescueUse::None {
+        } else if outcome.rescue != EmergencySnapshotUse::None {
             Some("the cluster has lost its database")
         } else if outcome.led_until_wall_ms.is_some() || is_by_broker && !outcome.has_journal {
             Some("a leader has gone on after the state that is restored")

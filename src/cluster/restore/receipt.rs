@@ -8,7 +8,7 @@ use bytes::Bytes;
 use oncelog_engine::fields::{RowReader, RowWriter};
 use oncelog_store::StoreError;
 
-use super::RescueUse;
+use super::EmergencySnapshotUse;
 use super::plan::FORKED;
 use crate::journal::format::{decode_list, seal, unseal};
 use crate::services::backend::FramePosition;
@@ -19,7 +19,7 @@ const VERSION: u8 = 1;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Provenance {
     pub(super) has_journal: bool,
-    pub(super) rescue: RescueUse,
+    pub(super) rescue: EmergencySnapshotUse,
     pub(super) led_until_wall_ms: Option<i64>,
     pub(super) given_up: Vec<String>,
 }
@@ -47,9 +47,9 @@ impl Receipt {
         let mut out = RowWriter::versioned(VERSION);
         out.i64(latest.number).i64(latest.writer).i64(latest.lap).u8(provenance.has_journal.into());
         out.u8(match provenance.rescue {
-            RescueUse::None => 0,
-            RescueUse::Used => 1,
-            RescueUse::PassedOver(_) => 2,
+            EmergencySnapshotUse::None => 0,
+            EmergencySnapshotUse::Used => 1,
+            EmergencySnapshotUse::PassedOver(_) => 2,
         });
         match provenance.led_until_wall_ms {
             Some(wall_ms) => out.u8(1).i64(wall_ms),
@@ -73,9 +73,9 @@ impl Receipt {
         let latest = FramePosition { number: from.i64()?, writer: from.i64()?, lap: from.i64()? };
         let has_journal = from.u8()? != 0;
         let rescue = match from.u8()? {
-            0 => RescueUse::None,
-            1 => RescueUse::Used,
-            _ => RescueUse::PassedOver(FORKED),
+            0 => EmergencySnapshotUse::None,
+            1 => EmergencySnapshotUse::Used,
+            _ => EmergencySnapshotUse::PassedOver(FORKED),
         };
         let led_until_wall_ms = if from.u8()? == 0 { None } else { Some(from.i64()?) };
         let given_up = decode_list(from, |from| from.text().map(str::to_owned))?;

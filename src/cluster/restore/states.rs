@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use oncelog_engine::access::AccessRules;
 use oncelog_engine::catalog::Topic;
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 use oncelog_store::StoreError;
 use oncelog_store::meta::MetaReplica;
 
@@ -51,7 +51,7 @@ pub(super) struct SavedState {
     /// That of the database to which its last leader has written. Earlier releases note none.
     pub(super) timeline: Option<DatabaseTimeline>,
     /// The losses for which no leader has left gaps yet.
-    pub(super) notes: Arc<[LossNote]>,
+    pub(super) notes: Arc<[RestoreLossNote]>,
     pub(super) doubt: Option<TakeoverDoubt>,
     /// What the database's frames have shown, if it is built from them.
     pub(super) reached: Option<Reached>,

@@ -6,7 +6,7 @@ use oncelog_store::StoreError;
 
 use super::choice::{Manifests, unless_damaged};
 use super::database::Database;
-use crate::checkpoints::emergency_snapshots::{RescueFate, passed_rescues};
+use crate::checkpoints::emergency_snapshots::{SnapshotFate, passed_rescues};
 use crate::journal::format::{ObjectName, RetainedCheckpoint};
 use crate::restore::heartbeat_objects::HeartbeatObject;
 use crate::services::backend::FramePosition;
@@ -73,7 +73,7 @@ impl Survey {
     pub(super) fn has_waiting_rescue(&mut self) -> Result<bool, StoreError> {
         let journal = self.database.as_mut().map(|database| &mut *database.journal as _);
         let passed = unless_damaged(passed_rescues(&self.bucket, journal))?.unwrap_or_default();
-        Ok(passed.iter().any(|(_, fate)| *fate == RescueFate::Waiting))
+        Ok(passed.iter().any(|(_, fate)| *fate == SnapshotFate::Waiting))
     }
 
     /// Returns all rescues, also those that the cluster has gone on without. Only its exact time chooses one of those.

@@ -6,7 +6,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
 use super::survey::Survey;
-use crate::restore::heartbeat_objects::LeaderPace;
+use crate::restore::heartbeat_objects::LeaderIntervals;
 use crate::services::bucket::Bucket;
 use crate::{ClusterSetup, CommandProgress};
 
@@ -43,7 +43,7 @@ struct Watch {
 pub(super) fn find_leader(
     setup: &ClusterSetup,
     survey: &mut Survey,
-    own_pace: LeaderPace,
+    own_pace: LeaderIntervals,
     progress: &dyn Fn(CommandProgress<'_>),
 ) -> Result<Leader, StoreError> {
     let pace = survey.sign.map_or(own_pace, |sign| sign.pace);
@@ -69,7 +69,7 @@ pub(super) fn find_leader(
 }
 
 /// The database has the newest checkpoint and stands still, but so does a copy of an idle cluster's database.
-fn beside_journal(survey: &mut Survey, pace: LeaderPace) -> Result<Watch, StoreError> {
+fn beside_journal(survey: &mut Survey, pace: LeaderIntervals) -> Result<Watch, StoreError> {
     let Some(database) = survey.database.as_mut().filter(|_| !is_in(Bug::CopyOfDatabaseTrusted)) else {
         return Ok(Watch { ms: 0, if_silent: Leader::Gone });
     };
@@ -85,7 +85,7 @@ fn beside_journal(survey: &mut Survey, pace: LeaderPace) -> Result<Watch, StoreE
 
 /// A leader of an earlier release gives no sign, and while it is idle only one checkpoint in an hour. But it takes its first
 /// an interval after the one before. So if the newest checkpoint is not by such a leader, none can hide for longer.
-fn without_journal(survey: &Survey, pace: LeaderPace) -> Watch {
+fn without_journal(survey: &Survey, pace: LeaderIntervals) -> Watch {
     let newest = survey.manifests.newest;
     let sign = survey.sign.filter(|sign| sign.at.writer == newest.at.writer || sign.at.number > newest.at.number);
     let known_age_ms = match sign {

@@ -52,7 +52,7 @@ pub struct RosterRow {
 
 /// The members that have announced themselves within [`MEMBER_MS`] by the database's clock, by node id.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberRoster {
+pub struct BrokerRoster {
     pub members: Vec<RosterRow>,
     /// The rows that have expired or were withdrawn, and are not forgotten yet.
     pub absent: Vec<RosterRow>,
@@ -110,7 +110,7 @@ pub trait SharedJournal: Send {
 
     /// Renews the member's row, and returns all members. The row of another writer is replaced only if it has expired or the
     /// caller `leads`. Without `me`, this only reads.
-    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<MemberRoster, Unavailable>;
+    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<BrokerRoster, Unavailable>;
 
     /// Lets the row of a member that has stopped expire now, unless another writer has it.
     fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable>;

@@ -14,7 +14,7 @@ const PROBE: &[u8] = b"oncelog checks that it can use this bucket";
 /// What a server says about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "these are independent facts, not states")]
-pub struct ServerFacts {
+pub struct PostgresFacts {
     /// The host that answered, with its port.
     pub host: String,
     /// For example `15.18`.
@@ -138,7 +138,7 @@ impl fmt::Display for ServiceFinding {
     }
 }
 
-impl ServerFacts {
+impl PostgresFacts {
     pub fn findings(&self, needs: DatabaseNeeds) -> Vec<ServiceFinding> {
         let all = [
             (needs.fsync && !self.has_fsync).then_some(ServiceFinding::FsyncOff),
@@ -215,13 +215,13 @@ mod tests {
             ("ANY 1 (\"db-2\",\"db-3\")", 2, None, None),
             ("FIRST 1(a, b)", 2, Some(1), None),
         ] {
-            let facts = ServerFacts {
+            let facts = PostgresFacts {
                 is_primary: true,
                 has_fsync: true,
                 synchronous_standby_names: names.to_owned(),
                 connected_standbys,
                 synchronous_standbys,
-                ..ServerFacts::default()
+                ..PostgresFacts::default()
             };
             assert_eq!(
                 facts.findings(DatabaseNeeds { standby: true, fsync: true }),

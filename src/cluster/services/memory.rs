@@ -13,8 +13,8 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 
 use crate::journal::format::Frame;
 use crate::services::backend::{
-    BucketObjects, ClusterIdentity, DatabaseTimeline, FramePosition, FrameRow, HaltReason, JournalBounds, ListedObject,
-    MEMBER_MS, MemberRoster, Outage, READ_BYTES, RosterRow, SharedJournal, Unavailable,
+    BrokerRoster, BucketObjects, ClusterIdentity, DatabaseTimeline, FramePosition, FrameRow, HaltReason, JournalBounds,
+    ListedObject, MEMBER_MS, Outage, READ_BYTES, RosterRow, SharedJournal, Unavailable,
 };
 
 /// What happens to one call of the database.
@@ -309,7 +309,7 @@ impl SharedJournal for MemJournal {
         Ok(trims)
     }
 
-    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<MemberRoster, Unavailable> {
+    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<BrokerRoster, Unavailable> {
         let mut database = self.call()?;
         let now_ms = database.now_ms;
         let is_taken =
@@ -324,7 +324,7 @@ impl SharedJournal for MemJournal {
             rows.map(|(member, _)| member.clone()).collect()
         };
         let timeline = DatabaseTimeline { system: 1, number: database.promotions.into() };
-        Ok(MemberRoster {
+        Ok(BrokerRoster {
             members: rows(true),
             absent: rows(false),
             halted,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use crate::cache::chunks::{Cache, Chunk, Local, as_usize};
-use crate::checkpoints::lifetime::RecordLifetime;
+use crate::checkpoints::lifetime::RecordRetention;
 use crate::journal::format::{BucketPlace, FileNumber, Piece};
 use crate::state::spans::{ByteSpan, ByteSpans};
 
@@ -37,7 +37,7 @@ pub(crate) struct Content {
     /// What uploads have taken beyond that length, and the next append still has to count.
     pub(crate) uploaded_unmetered: u64,
     /// That of the last append that went to the bucket.
-    pub(crate) lifetime: RecordLifetime,
+    pub(crate) lifetime: RecordRetention,
     pub(crate) modified_ms: i64,
     /// A cut shares them.
     pub(crate) pieces: Arc<ByteSpans<BucketPlace>>,

@@ -23,7 +23,7 @@ use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::Deletion;
 use crate::journal::format::{BucketPlace, Entry, RetainedCheckpoint, check_format};
 use crate::journal::queue::Queue;
-use crate::members::MemberContact;
+use crate::members::BrokerContact;
 use crate::services::backend::Unavailable;
 use crate::services::bucket::Bucket;
 use crate::services::witness::Witness;
@@ -346,7 +346,7 @@ impl ReplicatedState {
     }
 
     /// `None` for a command.
-    pub fn contact(&self) -> Option<&MemberContact> {
+    pub fn contact(&self) -> Option<&BrokerContact> {
         self.setup.contact.as_ref()
     }
 

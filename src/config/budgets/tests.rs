@@ -1,10 +1,10 @@
 use crate::tests::shown;
-use crate::{AvailableMemory, Config, Environment, LoadedConfig, MemorySource};
+use crate::{AvailableMemory, Config, Environment, LoadedConfig, MemoryLimitSource};
 
 const MIB: i64 = 1 << 20;
 
 fn load(mib: i64, set: &[&str]) -> LoadedConfig {
-    let memory = Some(AvailableMemory { bytes: mib * MIB, source: MemorySource::Container });
+    let memory = Some(AvailableMemory { bytes: mib * MIB, source: MemoryLimitSource::Container });
     let dir = tempfile::tempdir().unwrap();
     let environment = Environment { memory, dir: dir.path().to_owned(), ..Environment::default() };
     let args: Vec<&str> = set.iter().flat_map(|set| ["--set", set]).collect();

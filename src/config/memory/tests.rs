@@ -1,4 +1,4 @@
-use super::MemorySource::{Container, Machine};
+use super::MemoryLimitSource::{Container, Machine};
 use super::{AvailableMemory, available};
 
 const MIB: i64 = 1 << 20;
@@ -12,7 +12,7 @@ const V2: &str = "30 23 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgrou
 type FileSet = &'static [(&'static str, &'static str)];
 
 /// Each case has a name, files, and the expected limit with its source.
-const TABLE: &[(&str, FileSet, i64, super::MemorySource)] = &[
+const TABLE: &[(&str, FileSet, i64, super::MemoryLimitSource)] = &[
     ("no control groups", &[], 8192 * MIB, Machine),
     (
         "v2 in a container with a namespace",

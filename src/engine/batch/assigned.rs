@@ -8,7 +8,7 @@ use crate::Offset;
 
 /// A batch with its base offset and leader epoch assigned.
 #[derive(Debug, Clone)]
-pub struct AssignedBatch {
+pub struct BatchWithOffsets {
     head: [u8; HEADER_BYTES],
     records: Records,
 }
@@ -30,7 +30,7 @@ impl Records {
     }
 }
 
-impl AssignedBatch {
+impl BatchWithOffsets {
     /// `batch` must be valid, and so at least as long as a header.
     pub fn new(mut batch: Bytes, base_offset: Offset, leader_epoch: i32) -> Self {
         let mut head = batch.first_chunk().copied().unwrap_or([0; HEADER_BYTES]);
@@ -76,7 +76,7 @@ impl<B: AsRef<[u8]>> BatchPieces for B {
     }
 }
 
-impl BatchPieces for AssignedBatch {
+impl BatchPieces for BatchWithOffsets {
     fn pieces(&self) -> [&[u8]; 2] {
         [&self.head, self.records.bytes()]
     }

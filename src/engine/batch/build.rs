@@ -6,7 +6,7 @@ use super::thin::push_zigzag;
 use super::{CHECKSUMMED_FROM, HEADER_BYTES, LENGTH_PREFIX_BYTES, TRANSACTIONAL};
 
 #[derive(Debug, Clone, Default)]
-pub struct RecordToWrite {
+pub struct UnencodedRecord {
     pub key: Option<Vec<u8>>,
     /// `None` for a tombstone.
     pub value: Option<Vec<u8>>,
@@ -16,14 +16,14 @@ pub struct RecordToWrite {
     pub timestamp_ms: Option<i64>,
 }
 
-impl From<String> for RecordToWrite {
+impl From<String> for UnencodedRecord {
     fn from(value: String) -> Self {
         Self { value: Some(value.into_bytes()), ..Self::default() }
     }
 }
 
 #[derive(Debug, Clone)]
-pub struct BatchToWrite<Records = Vec<RecordToWrite>> {
+pub struct UnencodedBatch<Records = Vec<UnencodedRecord>> {
     /// The producer id, epoch and base sequence. All are -1 for a plain producer.
     pub producer: (i64, i16, i32),
     pub transactional: bool,
@@ -32,7 +32,7 @@ pub struct BatchToWrite<Records = Vec<RecordToWrite>> {
     pub records: Records,
 }
 
-impl<Records: AsRef<[RecordToWrite]>> BatchToWrite<Records> {
+impl<Records: AsRef<[UnencodedRecord]>> UnencodedBatch<Records> {
     /// Returns `None` if the records are too large for one batch.
     pub fn encode(&self) -> Option<Bytes> {
         let records = self.records.as_ref();
@@ -61,9 +61,9 @@ impl<Records: AsRef<[RecordToWrite]>> BatchToWrite<Records> {
     }
 }
 
-fn put_records(batch: &mut Vec<u8>, records: &[RecordToWrite], first_ms: i64, wall_ms: i64) -> Option<()> {
+fn put_records(batch: &mut Vec<u8>, records: &[UnencodedRecord], first_ms: i64, wall_ms: i64) -> Option<()> {
     let mut record = Vec::new();
-    for (delta, RecordToWrite { key, value, headers, timestamp_ms }) in (0..).zip(records) {
+    for (delta, UnencodedRecord { key, value, headers, timestamp_ms }) in (0..).zip(records) {
         record.clear();
         record.push(0);
         push_zigzag(&mut record, timestamp_ms.unwrap_or(wall_ms).checked_sub(first_ms)?);

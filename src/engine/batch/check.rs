@@ -33,7 +33,7 @@ pub struct BatchRules {
     /// `segment.bytes` (T-342).
     pub segment_bytes: u32,
     /// Whether every record needs a key (T-338).
-    pub keys: KeyRule,
+    pub keys: KeyRequirement,
     pub timestamp_type: TimestampType,
     /// `message.timestamp.before.max.ms`, or `i64::MAX` for no limit (T-339).
     pub before_max_ms: i64,
@@ -45,7 +45,7 @@ pub struct BatchRules {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum KeyRule {
+pub enum KeyRequirement {
     #[default]
     Optional,
     /// The topic is compacted, which needs keys.
@@ -310,7 +310,7 @@ fn walk<S: ByteSource>(source: &mut S, header: &BatchHeader, rules: &BatchRules)
 /// Checks the key (T-338) and the timestamp (T-339).
 #[inline(always)]
 fn check_record(record: &RecordMeta, index: i32, rules: &BatchRules, findings: &mut Findings) {
-    if rules.keys == KeyRule::Needed && record.key == FieldLength::Null {
+    if rules.keys == KeyRequirement::Needed && record.key == FieldLength::Null {
         findings.add(index, Refusal::InvalidRecord, || "a compacted topic needs a key".to_owned());
         return;
     }

@@ -28,7 +28,7 @@ pub struct TxnMarker {
 
 /// The content of a control batch (T-403).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReadMarker {
+pub struct DecodedMarker {
     /// `None` for an unknown control type, which consumers skip.
     pub outcome: Option<Outcome>,
     pub coordinator_epoch: i32,
@@ -82,7 +82,7 @@ pub fn is_placeholder(header: &BatchHeader, batch: &[u8]) -> bool {
 
 /// Decodes a control batch. Returns `None` for any other batch, for one that compaction emptied, and for an invalid key
 /// or value. A newer version is read as the newest known one (T-403).
-pub fn read(batch: &[u8]) -> Option<ReadMarker> {
+pub fn read(batch: &[u8]) -> Option<DecodedMarker> {
     let header = BatchHeader::read(batch)?;
     if !header.is_control() || header.codec() != 0 || header.count < 1 {
         return None;
@@ -103,7 +103,7 @@ pub fn read(batch: &[u8]) -> Option<ReadMarker> {
         1 => Some(Outcome::Commit),
         _ => None,
     };
-    Some(ReadMarker { outcome, coordinator_epoch: i32::from_be_bytes(*value.first_chunk()?) })
+    Some(DecodedMarker { outcome, coordinator_epoch: i32::from_be_bytes(*value.first_chunk()?) })
 }
 
 /// Reads a field and splits off its two-byte version.

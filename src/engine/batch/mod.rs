@@ -25,7 +25,7 @@ pub mod repeat;
 pub mod samples;
 pub mod thin;
 
-pub use assigned::{AssignedBatch, BatchPieces};
+pub use assigned::{BatchPieces, BatchWithOffsets};
 pub use decompress::{CodecBudget, RecordsError, decompress_whole};
 
 use std::ops::Range;

@@ -95,13 +95,12 @@ pub fn gaps(offsets: Range<Offset>, leader_epoch: i32, max_timestamp: i64) -> im
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::batch::samples::{SampleRecord, assemble, encode, header};
+    use crate::batch::samples::{TestRecord, assemble, encode, header};
     use crate::log::scan::{ExpectedBatch, check_batch};
 
     #[test]
     fn every_flipped_bit_under_the_checksum_is_found_and_no_pair_passes_for_one() {
-        let sound =
-            assemble(&header(1), &encode(&[SampleRecord { value: Some(vec![7; 40]), ..SampleRecord::default() }]));
+        let sound = assemble(&header(1), &encode(&[TestRecord { value: Some(vec![7; 40]), ..TestRecord::default() }]));
         for bit in FRONT_BYTES * 8..sound.len() * 8 {
             let mut damaged = sound.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);

@@ -120,17 +120,17 @@ fn compare_field(stored: &mut impl ByteSource, sent: &mut impl ByteSource) -> Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::batch::samples::{SampleRecord, assemble, compress, encode, header};
+    use crate::batch::samples::{TestRecord, assemble, compress, encode, header};
 
     /// The value spans several windows of a decoder.
-    fn records() -> Vec<SampleRecord> {
+    fn records() -> Vec<TestRecord> {
         let headers = vec![("a", Some("1")), ("b", None)];
         let large =
-            SampleRecord { key: Some(b"k".to_vec()), value: Some(vec![7; 40_000]), headers, ..SampleRecord::default() };
-        vec![large, SampleRecord { value: Some(Vec::new()), ..SampleRecord::default() }]
+            TestRecord { key: Some(b"k".to_vec()), value: Some(vec![7; 40_000]), headers, ..TestRecord::default() };
+        vec![large, TestRecord { value: Some(Vec::new()), ..TestRecord::default() }]
     }
 
-    fn batch(records: &[SampleRecord], codec: i16) -> Vec<u8> {
+    fn batch(records: &[TestRecord], codec: i16) -> Vec<u8> {
         let plain = header(i32::try_from(records.len()).unwrap());
         let header = BatchHeader { attributes: codec, producer_id: 7, producer_epoch: 0, base_sequence: 3, ..plain };
         assemble(&header, &compress(codec, &encode(records)))
@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn a_retry_has_the_same_keys_values_and_headers() {
-        type Change = fn(&mut Vec<SampleRecord>);
+        type Change = fn(&mut Vec<TestRecord>);
         let rows: [(&str, Change, bool); 10] = [
             ("nothing", |_| {}, true),
             ("a timestamp", |records| records[1].delta_ms = 1_000, true),
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn a_batch_whose_original_is_not_whole_is_a_duplicate() {
-        let sent = batch(&[SampleRecord::default(), SampleRecord::default()], 0);
+        let sent = batch(&[TestRecord::default(), TestRecord::default()], 0);
         let filler = assemble(&BatchHeader { count: 0, ..header(2) }, &[]);
         for (what, stored) in [("deleted", Vec::new()), ("thinned", batch(&records()[..1], 0)), ("repaired", filler)] {
             assert_eq!(

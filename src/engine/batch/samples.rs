@@ -8,7 +8,7 @@ use super::{BatchHeader, HEADER_BYTES, checksum, put};
 
 /// A record to put into a batch.
 #[derive(Debug, Clone, Default)]
-pub struct SampleRecord {
+pub struct TestRecord {
     /// The timestamp relative to the batch's base timestamp.
     pub delta_ms: i64,
     pub key: Option<Vec<u8>>,
@@ -58,7 +58,7 @@ pub fn assemble(header: &BatchHeader, payload: &[u8]) -> Vec<u8> {
 }
 
 /// Encodes records without compression.
-pub fn encode(records: &[SampleRecord]) -> Vec<u8> {
+pub fn encode(records: &[TestRecord]) -> Vec<u8> {
     let mut payload = Vec::new();
     for (index, record) in records.iter().enumerate() {
         let mut body = vec![0];

@@ -3,7 +3,7 @@
 use crate::catalog::describe::ConfigType;
 use crate::catalog::keys::list_items;
 use crate::catalog::settings::{check_length, excerpt, invalid, known};
-use crate::catalog::{BrokerLevels, CatalogError, TopicSettings};
+use crate::catalog::{BrokerConfigLevels, CatalogError, TopicSettings};
 use crate::{Refusal, SortedSet};
 
 #[cfg(test)]
@@ -47,7 +47,7 @@ impl TopicSettings {
     ///
     /// A duplicate key is INVALID_REQUEST. An unknown key, a list operation on a non-list, or an invalid result is
     /// INVALID_CONFIG.
-    pub fn altered(&self, changes: &[ConfigAlteration], levels: &BrokerLevels) -> Result<Self, CatalogError> {
+    pub fn altered(&self, changes: &[ConfigAlteration], levels: &BrokerConfigLevels) -> Result<Self, CatalogError> {
         let mut named = SortedSet::new();
         for change in changes {
             if !named.insert(change.key.as_str()) {
@@ -79,7 +79,7 @@ impl TopicSettings {
 
     /// Builds the configs of an AlterConfigs request, which replace all earlier overrides. A null value or a
     /// duplicate key is INVALID_REQUEST. Other errors are those of [`Self::of`].
-    pub fn replaced(given: &[(String, Option<String>)], levels: &BrokerLevels) -> Result<Self, CatalogError> {
+    pub fn replaced(given: &[(String, Option<String>)], levels: &BrokerConfigLevels) -> Result<Self, CatalogError> {
         let mut named = SortedSet::new();
         for (key, value) in given {
             if value.is_none() {
@@ -95,7 +95,7 @@ impl TopicSettings {
     }
 
     /// Returns the effective items of a list config.
-    fn list(&self, key: &str, levels: &BrokerLevels) -> Result<Vec<String>, CatalogError> {
+    fn list(&self, key: &str, levels: &BrokerConfigLevels) -> Result<Vec<String>, CatalogError> {
         if known(key)?.check.kind() != ConfigType::List {
             return Err(invalid(format!("The config {key} is not a list, so APPEND and SUBTRACT do not apply")));
         }

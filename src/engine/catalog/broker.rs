@@ -15,7 +15,7 @@ pub struct TopicDefaults {
     /// The id of this broker (M-203).
     pub node_id: i32,
     pub replication: ReplicationPolicy,
-    pub levels: BrokerLevels,
+    pub levels: BrokerConfigLevels,
     pub case: NameCase,
     /// `transactions.history`.
     pub has_history: bool,
@@ -34,7 +34,7 @@ pub enum ReplicationPolicy {
 
 /// The broker configs under Kafka's names, by source. Earlier fields override later ones.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct BrokerLevels {
+pub struct BrokerConfigLevels {
     /// Set at run time for this broker.
     pub dynamic: SortedMap<String, String>,
     /// Set at run time for all brokers.
@@ -43,7 +43,7 @@ pub struct BrokerLevels {
     pub configured: SortedMap<String, String>,
 }
 
-impl BrokerLevels {
+impl BrokerConfigLevels {
     /// Returns the levels in order of priority.
     pub(super) fn highest_first(&self) -> [(ConfigSource, &SortedMap<String, String>); 3] {
         [

@@ -2,7 +2,8 @@
 
 use crate::TopicName;
 use crate::catalog::{
-    BrokerLevels, Catalog, ChangeConfigs, ConfigChange, CreateTopic, GrowTopic, ResourceKind, Topic, TopicSettings,
+    BrokerConfigLevels, Catalog, ChangeConfigs, ConfigChange, CreateTopic, GrowTopic, ResourceKind, Topic,
+    TopicSettings,
 };
 
 #[cfg(test)]
@@ -19,7 +20,7 @@ pub enum DeclarationStorage {
 
 /// The requests that apply the declarations. They delete nothing and leave undeclared configs unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct DeclarationPlan {
+pub struct DeclaredTopicsPlan {
     /// Missing topics.
     pub create: Vec<CreateTopic>,
     /// Topics with too few partitions.
@@ -53,9 +54,9 @@ impl Catalog {
         &self,
         specs: &[CreateTopic],
         declarations: DeclarationStorage,
-        levels: &BrokerLevels,
-    ) -> DeclarationPlan {
-        let mut declared = DeclarationPlan::default();
+        levels: &BrokerConfigLevels,
+    ) -> DeclaredTopicsPlan {
+        let mut declared = DeclaredTopicsPlan::default();
         for spec in specs {
             match self.topic(&spec.name) {
                 None => declared.create.push(spec.clone()),
@@ -75,8 +76,14 @@ impl CreateTopic {
     }
 }
 
-impl DeclarationPlan {
-    fn compare(&mut self, topic: &Topic, spec: &CreateTopic, declarations: DeclarationStorage, levels: &BrokerLevels) {
+impl DeclaredTopicsPlan {
+    fn compare(
+        &mut self,
+        topic: &Topic,
+        spec: &CreateTopic,
+        declarations: DeclarationStorage,
+        levels: &BrokerConfigLevels,
+    ) {
         let current = topic.partition_count();
         match spec.partitions {
             Some(count) if count > current => {

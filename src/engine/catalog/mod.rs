@@ -27,15 +27,15 @@ use crate::shared_map::SharedMap;
 use crate::{PartitionId, Refusal, TopicId, TopicName, history};
 
 pub use alter::{AlterOp, ConfigAlteration};
-pub use broker::{BrokerLevels, ReplicationPolicy, TopicDefaults, broker_default};
+pub use broker::{BrokerConfigLevels, ReplicationPolicy, TopicDefaults, broker_default};
 pub use change::{ChangeConfigs, ConfigChange};
 pub use create::{AutoCreate, CreateTopic, MAX_NEW_PARTITIONS, MetadataLookup, TopicCreator, TopicPlan};
-pub use declare::{DeclarationPlan, DeclarationStorage, TopicDifference};
+pub use declare::{DeclarationStorage, DeclaredTopicsPlan, TopicDifference};
 pub use describe::{ConfigEntry, ConfigSource, ConfigSynonym, ConfigType, ConfigValue, ResourceKind};
 pub use grow::GrowTopic;
 pub use names::{BadName, CLUSTER_METADATA, MAX_NAME_LENGTH, NameCase, OFFSETS, check_name, is_internal};
 pub use replicas::{Reassignment, ReplicaBrokers, TopicReplicas};
-pub use row::DamagedRow;
+pub use row::DamagedCatalogRow;
 pub use settings::{CleanupPolicy, ISOLATION_CONFIG, LogSettings, StricterCleanup, TopicSettings};
 pub use topic::{Topic, is_valid_topic_id};
 

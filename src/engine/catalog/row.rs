@@ -14,13 +14,13 @@ const CLUSTER_KEY: &str = "oncelog.cluster";
 /// A stored catalog row that cannot be decoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a stored row of the catalog cannot be read: {what}")]
-pub struct DamagedRow {
+pub struct DamagedCatalogRow {
     /// The field at which decoding failed.
     pub what: &'static str,
 }
 
-const fn damaged(what: &'static str) -> DamagedRow {
-    DamagedRow { what }
+const fn damaged(what: &'static str) -> DamagedCatalogRow {
+    DamagedCatalogRow { what }
 }
 
 impl Topic {
@@ -37,7 +37,7 @@ impl Topic {
     }
 
     /// Fails on an unknown version, a wrong length or invalid UTF-8.
-    pub fn decode(row: &[u8]) -> Result<Self, DamagedRow> {
+    pub fn decode(row: &[u8]) -> Result<Self, DamagedCatalogRow> {
         let mut reader = RowReader::versioned(row, VERSION).ok_or(damaged("layout of a topic"))?;
         let id = TopicId(reader.array().ok_or(damaged("topic id"))?);
         let name = TopicName::from(reader.text().ok_or(damaged("topic name"))?);
@@ -98,7 +98,7 @@ fn encode_configs(configs: &[(&str, &str)]) -> Vec<u8> {
     out.finish()
 }
 
-fn decode_configs(row: &[u8]) -> Result<SortedMap<String, String>, DamagedRow> {
+fn decode_configs(row: &[u8]) -> Result<SortedMap<String, String>, DamagedCatalogRow> {
     let mut reader = RowReader::versioned(row, VERSION).ok_or(damaged("layout of settings"))?;
     let mut given = SortedMap::new();
     for _ in 0..reader.count().ok_or(damaged("count of settings"))? {
@@ -114,7 +114,7 @@ impl TopicSettings {
     }
 
     /// Fails like [`Topic::decode`]. A key or value that is no longer valid is kept but has no effect.
-    pub fn decode(row: &[u8]) -> Result<Self, DamagedRow> {
+    pub fn decode(row: &[u8]) -> Result<Self, DamagedCatalogRow> {
         decode_configs(row).map(Self::stored)
     }
 }

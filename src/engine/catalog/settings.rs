@@ -7,7 +7,7 @@ use crate::batch::check::TimestampType;
 use crate::batch::recompress::CompressionType;
 use crate::catalog::describe::ConfigSource;
 use crate::catalog::keys::{ConfigKey, KEYS, Parsed, list_items, topic_key};
-use crate::catalog::{BrokerLevels, CatalogError};
+use crate::catalog::{BrokerConfigLevels, CatalogError};
 use crate::fetch::Isolation;
 use crate::{Refusal, SortedMap};
 
@@ -117,7 +117,7 @@ pub(super) struct Level<'a> {
 impl TopicSettings {
     /// Validates a topic's complete set of overrides. For a duplicate key, the last value wins. A null or
     /// invalid value, an unknown key, or a contradiction is INVALID_CONFIG (M-223).
-    pub fn of(given: &[(String, Option<String>)], levels: &BrokerLevels) -> Result<Self, CatalogError> {
+    pub fn of(given: &[(String, Option<String>)], levels: &BrokerConfigLevels) -> Result<Self, CatalogError> {
         let mut settings = Self::default();
         for (name, value) in given {
             let Some(value) = value else {
@@ -165,7 +165,7 @@ impl TopicSettings {
     }
 
     /// Checks that the effective values do not contradict each other.
-    pub(super) fn check_consistent(&self, levels: &BrokerLevels) -> Result<(), CatalogError> {
+    pub(super) fn check_consistent(&self, levels: &BrokerConfigLevels) -> Result<(), CatalogError> {
         let min = self.long("min.compaction.lag.ms", levels);
         let max = self.long("max.compaction.lag.ms", levels);
         if min > max {
@@ -177,7 +177,7 @@ impl TopicSettings {
     }
 
     /// Resolves each config from the topic's override, then the broker's config, then Kafka's default.
-    pub fn in_effect(&self, levels: &BrokerLevels) -> LogSettings {
+    pub fn in_effect(&self, levels: &BrokerConfigLevels) -> LogSettings {
         LogSettings {
             cleanup: self.cleanup(levels),
             retention_ms: Some(self.long("retention.ms", levels)).filter(|ms| *ms >= 0),
@@ -204,7 +204,7 @@ impl TopicSettings {
     }
 
     /// The effective `cleanup.policy`, at a small part of the cost of all settings.
-    pub fn cleanup(&self, levels: &BrokerLevels) -> CleanupPolicy {
+    pub fn cleanup(&self, levels: &BrokerConfigLevels) -> CleanupPolicy {
         let items = list_items(&self.text("cleanup.policy", levels));
         let has = |policy: &str| items.iter().any(|item| item == policy);
         match (has("compact"), has("delete")) {
@@ -221,7 +221,7 @@ impl TopicSettings {
     }
 
     /// Every level at which the key has a valid value, the one in effect first.
-    pub(super) fn levels<'a>(&'a self, key: &'static ConfigKey, levels: &'a BrokerLevels) -> Vec<Level<'a>> {
+    pub(super) fn levels<'a>(&'a self, key: &'static ConfigKey, levels: &'a BrokerConfigLevels) -> Vec<Level<'a>> {
         let mut found = Vec::new();
         if let Some(text) = self.given.get(key.name)
             && let Ok(parsed) = key.check.parse(text)
@@ -247,7 +247,7 @@ impl TopicSettings {
     }
 
     /// Returns the effective value, or `None` for an unset key without a default.
-    pub(super) fn value(&self, name: &str, levels: &BrokerLevels) -> Option<Parsed> {
+    pub(super) fn value(&self, name: &str, levels: &BrokerConfigLevels) -> Option<Parsed> {
         let key = topic_key(name)?;
         match self.levels(key, levels).into_iter().next() {
             Some(level) => Some(level.parsed),
@@ -257,19 +257,19 @@ impl TopicSettings {
 
     // A name that is missing from `KEYS` reads as 0 or empty. The test of the defaults checks every field for this.
 
-    fn long(&self, name: &str, levels: &BrokerLevels) -> i64 {
+    fn long(&self, name: &str, levels: &BrokerConfigLevels) -> i64 {
         self.value(name, levels).map_or(0, |value| value.long())
     }
 
-    fn int(&self, name: &str, levels: &BrokerLevels) -> i32 {
+    fn int(&self, name: &str, levels: &BrokerConfigLevels) -> i32 {
         self.value(name, levels).map_or(0, |value| value.int())
     }
 
-    pub(super) fn text(&self, name: &str, levels: &BrokerLevels) -> String {
+    pub(super) fn text(&self, name: &str, levels: &BrokerConfigLevels) -> String {
         self.value(name, levels).map_or_else(String::new, |value| value.text())
     }
 
-    fn compression(&self, levels: &BrokerLevels) -> CompressionType {
+    fn compression(&self, levels: &BrokerConfigLevels) -> CompressionType {
         match self.text("compression.type", levels).as_str() {
             "uncompressed" => CompressionType::Uncompressed,
             // Level -1 becomes `None`, which is gzip's default.
@@ -281,7 +281,7 @@ impl TopicSettings {
         }
     }
 
-    fn timestamp_type(&self, levels: &BrokerLevels) -> TimestampType {
+    fn timestamp_type(&self, levels: &BrokerConfigLevels) -> TimestampType {
         match self.text("message.timestamp.type", levels).as_str() {
             "LogAppendTime" => TimestampType::LogAppendTime,
             _ => TimestampType::CreateTime,
@@ -294,7 +294,7 @@ impl TopicSettings {
     }
 
     /// Returns the known keys that have a value.
-    pub(super) fn visible_keys(&self, levels: &BrokerLevels) -> impl Iterator<Item = &'static ConfigKey> {
+    pub(super) fn visible_keys(&self, levels: &BrokerConfigLevels) -> impl Iterator<Item = &'static ConfigKey> {
         KEYS.iter().filter(|key| key.default.is_some() || !self.levels(key, levels).is_empty())
     }
 }

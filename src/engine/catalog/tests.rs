@@ -6,7 +6,7 @@ pub(super) fn defaults() -> TopicDefaults {
         partitions: 3,
         node_id: 1,
         replication: ReplicationPolicy::Refuse,
-        levels: BrokerLevels::default(),
+        levels: BrokerConfigLevels::default(),
         case: NameCase::Distinguished,
     }
 }
@@ -143,7 +143,7 @@ fn rows_round_trip() {
     let mut one = topic("a.b", 7, &[1, i64::MAX, 3]);
     one.settings = TopicSettings::of(
         &[("retention.ms".to_owned(), Some(" 5 ".to_owned())), ("cleanup.policy".to_owned(), Some(String::new()))],
-        &BrokerLevels::default(),
+        &BrokerConfigLevels::default(),
     )
     .unwrap();
     for topic in [one.clone(), topic("x", 1, &[])] {
@@ -156,12 +156,12 @@ fn rows_round_trip() {
     }
     let mut longer = row.clone();
     longer.push(0);
-    assert_eq!(Topic::decode(&longer), Err(DamagedRow { what: "trailing bytes" }));
+    assert_eq!(Topic::decode(&longer), Err(DamagedCatalogRow { what: "trailing bytes" }));
     // An oversized count must not cause an allocation.
     let mut huge = row.clone();
     let count_at = 1 + 16 + 4 + 3;
     huge[count_at..count_at + 4].copy_from_slice(&u32::MAX.to_be_bytes());
-    assert_eq!(Topic::decode(&huge), Err(DamagedRow { what: "partition id" }));
+    assert_eq!(Topic::decode(&huge), Err(DamagedCatalogRow { what: "partition id" }));
     for at in 0..row.len() {
         let mut bent = row.clone();
         bent[at] ^= 0x80;

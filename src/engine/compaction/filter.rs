@@ -3,7 +3,7 @@
 //! A record is gone only when its segment is swapped, which a backup can delay for any time. A tombstone or a marker
 //! therefore gets its delete horizon from a later pass than the one that removes the records before it (T-552).
 
-use super::{KeyMap, SupersededRecords};
+use super::{CompactionKeyMap, SupersededRecords};
 use crate::batch::recompress::RecompressedBatch;
 use crate::batch::thin::{KeptRecords, each_record, header_only, thin};
 use crate::batch::{BatchHeader, RecordsError};
@@ -23,9 +23,9 @@ pub enum LastWrite {
 }
 
 /// What holds for a whole pass.
-pub struct FilterRules {
+pub struct CompactionRules {
     /// The latest offset of each key among the dirty records below `map_end`, without aborted ones (T-551).
-    pub map: KeyMap,
+    pub map: CompactionKeyMap,
     /// What takes the place of `map` if that is too small.
     pub superseded: SupersededRecords,
     pub map_end: Offset,
@@ -43,13 +43,13 @@ pub struct FilterRules {
 /// What the log says about a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "the two facts are independent")]
-pub struct BatchContext {
+pub struct CompactedBatchFacts {
     /// Whether a transaction index lists the batch's transaction as aborted.
     pub is_aborted: bool,
     /// Whether the batch is the last of the segment that is being written. It always stays, at least as a header. Each
     /// segment thus ends where the next begins, and a consumer always gets a batch that moves it on (T-556).
     pub ends_segment: bool,
-    /// The number of its first record in [`FilterRules::superseded`], if it has one.
+    /// The number of its first record in [`CompactionRules::superseded`], if it has one.
     pub first_record: Option<i64>,
 }
 
@@ -70,7 +70,7 @@ pub enum FilterError {
 
 /// The state that a pass carries from batch to batch, across all segments (T-557).
 #[derive(Debug, Clone, Default)]
-pub struct RecordFilter {
+pub struct CompactionFilter {
     /// The producers with a batch that no marker has followed yet, and whether any such batch stays.
     unended: SortedMap<i64, bool>,
     /// The earliest time at which a later pass has a delete horizon to give, or something to remove.
@@ -79,14 +79,14 @@ pub struct RecordFilter {
     pub keeps_last: bool,
 }
 
-impl RecordFilter {
+impl CompactionFilter {
     /// Decides on the next batch of the log. All transactions that it belongs to must be complete.
     pub fn apply(
         &mut self,
         batch: &[u8],
         header: &BatchHeader,
-        place: BatchContext,
-        rules: &FilterRules,
+        place: CompactedBatchFacts,
+        rules: &CompactionRules,
     ) -> Result<BatchFate, FilterError> {
         if header.is_control() {
             return self.marker(batch, header, place, rules);
@@ -110,8 +110,8 @@ impl RecordFilter {
         &mut self,
         batch: &[u8],
         header: &BatchHeader,
-        place: BatchContext,
-        rules: &FilterRules,
+        place: CompactedBatchFacts,
+        rules: &CompactionRules,
     ) -> Result<BatchFate, FilterError> {
         let has_expired = header.has_delete_horizon() && header.base_timestamp <= rules.now_ms;
         let mut survivors = KeptRecords::default();
@@ -147,8 +147,8 @@ impl RecordFilter {
         &mut self,
         batch: &[u8],
         header: &BatchHeader,
-        place: BatchContext,
-        rules: &FilterRules,
+        place: CompactedBatchFacts,
+        rules: &CompactionRules,
     ) -> Result<BatchFate, FilterError> {
         let is_last_write = rules.producers.get(&header.producer_id) == Some(&LastWrite::Marker(header.producer_epoch));
         if let Some(has_batches) = self.unended.remove(&header.producer_id) {
@@ -174,13 +174,13 @@ impl RecordFilter {
     }
 
     /// Notes when the batch expires. Returns its delete horizon if it has none yet.
-    fn schedule(&mut self, header: &BatchHeader, rules: &FilterRules) -> Option<i64> {
+    fn schedule(&mut self, header: &BatchHeader, rules: &CompactionRules) -> Option<i64> {
         let new = (!header.has_delete_horizon()).then(|| rules.now_ms.saturating_add(rules.delete_retention_ms));
         self.due_at(new.unwrap_or(header.base_timestamp));
         new
     }
 
-    fn follow_up(&mut self, rules: &FilterRules) {
+    fn follow_up(&mut self, rules: &CompactionRules) {
         self.due_at(rules.now_ms.saturating_add(rules.follow_up_ms));
     }
 

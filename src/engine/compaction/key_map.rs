@@ -14,7 +14,7 @@ const MIN_BYTES: usize = 64;
 
 /// A hash table that stores and compares the keys themselves. A hash only says where to start looking, so a collision
 /// costs time and never a record.
-pub struct KeyMap {
+pub struct CompactionKeyMap {
     seed: u64,
     /// The position of an entry plus one, or 0 for a free slot. The length is a power of two.
     slots: Vec<u32>,
@@ -31,7 +31,7 @@ struct Found {
     entry: Option<usize>,
 }
 
-impl KeyMap {
+impl CompactionKeyMap {
     /// Creates a map that grows to at most `max_bytes`. With a random `seed`, a producer cannot choose keys that collide.
     pub fn new(max_bytes: usize, seed: u64) -> Self {
         let max_bytes = max_bytes.clamp(MIN_BYTES, usize::try_from(u32::MAX).unwrap_or(usize::MAX));

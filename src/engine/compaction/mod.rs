@@ -1,7 +1,7 @@
 //! The rules of log compaction (T-550 to T-558): when a log is due, and which records stay.
 //!
-//! A *pass* first reads the *dirty* records, which no earlier pass has covered, into a [`KeyMap`]. It then sends every
-//! batch from the start of the log through a [`RecordFilter`]. If the map fills up, the pass sorts the keys on disk instead, and
+//! A *pass* first reads the *dirty* records, which no earlier pass has covered, into a [`CompactionKeyMap`]. It then sends every
+//! batch from the start of the log through a [`CompactionFilter`]. If the map fills up, the pass sorts the keys on disk instead, and
 //! notes which records are [`SupersededRecords`].
 
 mod filter;
@@ -9,8 +9,8 @@ mod key_map;
 mod progress;
 mod superseded;
 
-pub use filter::{BatchContext, BatchFate, FilterError, FilterRules, LastWrite, RecordFilter};
-pub use key_map::KeyMap;
+pub use filter::{BatchFate, CompactedBatchFacts, CompactionFilter, CompactionRules, FilterError, LastWrite};
+pub use key_map::CompactionKeyMap;
 pub use progress::CompactionProgress;
 pub use superseded::SupersededRecords;
 
@@ -36,7 +36,7 @@ pub struct CompactionConfig {
     /// `None` means no limit.
     pub max_lag_ms: Option<i64>,
     pub delete_retention_ms: i64,
-    /// See [`FilterRules::follow_up_ms`].
+    /// See [`CompactionRules::follow_up_ms`].
     pub follow_up_ms: i64,
     pub segment_bytes: u64,
     pub segment_ms: i64,

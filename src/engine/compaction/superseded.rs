@@ -1,4 +1,4 @@
-//! The records that a later one replaces, for a log with more keys than the [`KeyMap`](super::KeyMap) holds.
+//! The records that a later one replaces, for a log with more keys than the [`CompactionKeyMap`](super::CompactionKeyMap) holds.
 
 const WORD_BITS: i64 = u64::BITS as i64;
 

@@ -2,7 +2,7 @@ use std::convert::Infallible;
 
 use super::*;
 use crate::batch::BatchHeader;
-use crate::batch::samples::{SampleRecord, assemble, encode, header};
+use crate::batch::samples::{TestRecord, assemble, encode, header};
 use crate::batch::thin::{KeyId, each_record};
 
 const DEFAULTS: CompactionConfig = CompactionConfig {
@@ -81,7 +81,7 @@ fn a_log_is_due_by_its_settings() {
 }
 
 fn id_of(key: Vec<u8>) -> KeyId {
-    let batch = assemble(&header(1), &encode(&[SampleRecord { key: Some(key), ..SampleRecord::default() }]));
+    let batch = assemble(&header(1), &encode(&[TestRecord { key: Some(key), ..TestRecord::default() }]));
     let mut id = None;
     each_record(&batch, &BatchHeader::read(&batch).unwrap(), |record| id = record.key).unwrap();
     id.unwrap()
@@ -91,7 +91,7 @@ fn id_of(key: Vec<u8>) -> KeyId {
 fn a_map_stays_within_its_memory_and_confuses_no_keys() {
     for (max_bytes, length, least_keys) in [(0, 500, 1), (4096, 2, 192), (4096, 32, 74), (65_536, 500, 1198)] {
         let key = |number: u16| id_of(vec![0; length].into_iter().skip(2).chain(number.to_be_bytes()).collect());
-        let mut map = KeyMap::new(max_bytes, 7);
+        let mut map = CompactionKeyMap::new(max_bytes, 7);
         let keys = (0..).find(|number| !map.insert(&key(*number), i64::from(*number))).unwrap();
         assert!(keys >= least_keys && map.bytes() <= max_bytes.max(64), "{keys} keys in {} bytes", map.bytes());
         assert!(map.insert(&key(0), -5), "a full map still updates its keys");

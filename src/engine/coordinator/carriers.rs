@@ -1,9 +1,9 @@
-//! Keeps the [`CarrierConnections`] of each transactional id that a client has used in this run. They go with their id, and are
+//! Keeps the [`LastConnections`] of each transactional id that a client has used in this run. They go with their id, and are
 //! part of its memory.
 
 use super::CoordinatorState;
 use crate::txn::TxnMetadata;
-use crate::txn::late::{CarrierConnection, CarrierConnections, RequestKind, RequestOrigin};
+use crate::txn::late::{LastConnection, LastConnections, RequestKind, RequestOrigin};
 use crate::{Producer, Refusal, TransactionalId};
 
 impl CoordinatorState {
@@ -23,7 +23,7 @@ impl CoordinatorState {
         if let Some(carriers) = self.carriers.get_mut_unstored(id) {
             return carriers.admit(kind, origin, txn.ongoing());
         }
-        let mut carriers = CarrierConnections::default();
+        let mut carriers = LastConnections::default();
         let admitted = carriers.admit(kind, origin, txn.ongoing());
         self.carriers.put(id.clone(), carriers);
         admitted
@@ -31,10 +31,10 @@ impl CoordinatorState {
 
     /// Records where a successful InitProducerId has come from.
     pub fn record_origin(&mut self, id: &TransactionalId, origin: RequestOrigin) {
-        self.carriers.put(id.clone(), CarrierConnections::of_new_producer(origin));
+        self.carriers.put(id.clone(), LastConnections::of_new_producer(origin));
     }
 
-    pub fn carrier_of_batches(&self, id: &TransactionalId) -> CarrierConnection {
+    pub fn carrier_of_batches(&self, id: &TransactionalId) -> LastConnection {
         self.carriers.get(id).map(|carriers| carriers.batches).unwrap_or_default()
     }
 }

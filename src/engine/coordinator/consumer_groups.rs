@@ -4,8 +4,8 @@
 use super::CoordinatorState;
 use super::groups::{GROUPS_ARE_FULL, GroupEffects};
 use super::rows::{RowKey, RowValue};
-use crate::group::consumer::{ConsumerDescription, ConsumerGroup, HeartbeatOutcome, HeartbeatRequest, MemberRow};
-use crate::group::epochs::{EpochStep, HeartbeatError, RowChanges, StepContext};
+use crate::group::consumer::{ConsumerGroup, ConsumerGroupDescription, HeartbeatOutcome, HeartbeatRequest, MemberRow};
+use crate::group::epochs::{EpochStep, GroupStepContext, HeartbeatError, MemberRowChanges};
 use crate::group::streams::StreamsGroup;
 use crate::group::{AnyGroup, ClassicGroup, GroupConfig, GroupRow, GroupSettings, GroupStep, commit_to_unknown};
 use crate::known_bugs::{Bug, is_in};
@@ -59,7 +59,7 @@ impl CoordinatorState {
     }
 
     /// Handles one group of ConsumerGroupDescribe (G-571).
-    pub fn describe_consumer_group(&self, id: &GroupId) -> Result<ConsumerDescription, Refusal> {
+    pub fn describe_consumer_group(&self, id: &GroupId) -> Result<ConsumerGroupDescription, Refusal> {
         if id.is_empty() {
             return Err(Refusal::InvalidGroupId);
         }
@@ -87,8 +87,8 @@ impl CoordinatorState {
     }
 
     /// Groups see the topics as of the last commit, because that is what `revision` counts.
-    pub(super) fn step_context(&self, now: Now) -> StepContext<'_> {
-        StepContext { catalog: &self.catalog, revision: self.revision, policy: self.policy, now }
+    pub(super) fn step_context(&self, now: Now) -> GroupStepContext<'_> {
+        GroupStepContext { catalog: &self.catalog, revision: self.revision, policy: self.policy, now }
     }
 
     pub(super) fn apply_epoch_step(&mut self, id: &GroupId, step: EpochStep) -> GroupEffects {
@@ -124,7 +124,8 @@ impl CoordinatorState {
             ConsumerGroup::changed_rows(before.and_then(AnyGroup::consumer), next.and_then(AnyGroup::consumer));
         rows.extend(StreamsGroup::changed_rows(before.and_then(AnyGroup::streams), next.and_then(AnyGroup::streams)));
         // After a conversion, a new row may have the key of an old one.
-        let (deleted, written): (RowChanges, RowChanges) = rows.into_iter().partition(|(_, body)| body.is_none());
+        let (deleted, written): (MemberRowChanges, MemberRowChanges) =
+            rows.into_iter().partition(|(_, body)| body.is_none());
         for (member, body) in deleted.into_iter().chain(written) {
             self.rows.put(RowKey::Member(id.clone(), member), body.map(RowValue::Member));
         }

@@ -8,42 +8,42 @@ use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use super::share_fetches::ShareTurn;
 use crate::catalog::Catalog;
-use crate::group::share::letters::{LetterConfig, LetterOrigin, NoTopic};
-use crate::group::share::{DeadRun, GiveUpFate, PendingBatch, ShareWindow};
+use crate::group::share::letters::{DeadLetterConfig, DeadLetterOrigin, NoDeadLetterTopic};
+use crate::group::share::{DeadLetterRange, GiveUpFate, PendingDeadLetters, ShareWindow};
 use crate::{Producer, Refusal};
 
 const MAX_RUNS: usize = 32;
 
 /// The next letters of one window.
 #[derive(Debug, Clone)]
-pub struct OwedLetters {
+pub struct OwedDeadLetters {
     pub key: OffsetKey,
-    pub origin: LetterOrigin,
-    pub config: Option<LetterConfig>,
+    pub origin: DeadLetterOrigin,
+    pub config: Option<DeadLetterConfig>,
     pub catalog: Arc<Catalog>,
     /// It must be sent again before `runs`, which include its own.
-    pub pending_batch: Option<PendingBatch>,
-    pub runs: Vec<DeadRun>,
+    pub pending_batch: Option<PendingDeadLetters>,
+    pub runs: Vec<DeadLetterRange>,
 }
 
 /// What the dead-letter writer reports about a window.
 #[derive(Debug, Clone)]
-pub enum LetterReport {
+pub enum DeadLetterReport {
     /// The batch may be appended once this is on disk.
-    Shipping(PendingBatch),
+    Shipping(PendingDeadLetters),
     /// The batch of this producer is on disk.
     Arrived(Producer),
     /// The partition will never take the batch of this producer, so its letters need a new pending batch.
     Refused(Producer),
-    Undeliverable(Vec<DeadRun>, NoTopic),
+    Undeliverable(Vec<DeadLetterRange>, NoDeadLetterTopic),
 }
 
 /// Records that have become done after they were given up.
 #[derive(Debug, Clone)]
-pub struct BuriedRecords {
-    pub runs: Vec<DeadRun>,
+pub struct DeadLetteredRecords {
+    pub runs: Vec<DeadLetterRange>,
     /// `None` if their letters are written.
-    pub dropped: Option<NoTopic>,
+    pub dropped: Option<NoDeadLetterTopic>,
 }
 
 impl CoordinatorState {
@@ -57,20 +57,20 @@ impl CoordinatorState {
     }
 
     /// Returns the letters of the first window after `after` that owes any.
-    pub fn next_owed(&self, after: Option<&OffsetKey>) -> Option<OwedLetters> {
+    pub fn next_owed(&self, after: Option<&OffsetKey>) -> Option<OwedDeadLetters> {
         let from = after.cloned().map_or(Bound::Unbounded, Bound::Excluded);
         self.owing.range((from, Bound::Unbounded)).find_map(|key| {
             let window = self.windows.get(key)?;
             let (topic, partition) = self.catalog().part(key.part)?;
             let mut room = self.portions().letters_per_batch;
-            let within = |run: DeadRun| {
+            let within = |run: DeadLetterRange| {
                 let end = run.offsets.end.min(run.offsets.start.saturating_add(room));
                 room = room.saturating_sub(end.saturating_sub(run.offsets.start));
-                Some(DeadRun { offsets: run.offsets.start..end, ..run }).filter(|run| !run.offsets.is_empty())
+                Some(DeadLetterRange { offsets: run.offsets.start..end, ..run }).filter(|run| !run.offsets.is_empty())
             };
-            Some(OwedLetters {
+            Some(OwedDeadLetters {
                 key: key.clone(),
-                origin: LetterOrigin {
+                origin: DeadLetterOrigin {
                     group: key.group.clone(),
                     topic: topic.name.clone(),
                     topic_id: topic.id,
@@ -89,23 +89,23 @@ impl CoordinatorState {
     pub fn report_letters(
         &mut self,
         key: &OffsetKey,
-        report: &LetterReport,
+        report: &DeadLetterReport,
         turn: &mut ShareTurn<'_>,
     ) -> Result<(), Refusal> {
         let mut window = self.windows.get(key).ok_or(Refusal::InvalidRecordState)?.clone();
         match (report, window.pending_batch().cloned()) {
-            (LetterReport::Shipping(pending_batch), None) if window.has_dead(&pending_batch.runs) => {
+            (DeadLetterReport::Shipping(pending_batch), None) if window.has_dead(&pending_batch.runs) => {
                 window.set_pending_batch(Some(pending_batch.clone()));
             }
-            (LetterReport::Arrived(producer), Some(pending_batch)) if pending_batch.producer == *producer => {
+            (DeadLetterReport::Arrived(producer), Some(pending_batch)) if pending_batch.producer == *producer => {
                 window.set_pending_batch(None);
-                bury(key, &mut window, BuriedRecords { runs: pending_batch.runs, dropped: None }, turn);
+                bury(key, &mut window, DeadLetteredRecords { runs: pending_batch.runs, dropped: None }, turn);
             }
-            (LetterReport::Refused(producer), Some(pending_batch)) if pending_batch.producer == *producer => {
+            (DeadLetterReport::Refused(producer), Some(pending_batch)) if pending_batch.producer == *producer => {
                 window.set_pending_batch(None);
             }
-            (LetterReport::Undeliverable(runs, why), None) if window.has_dead(runs) => {
-                bury(key, &mut window, BuriedRecords { runs: runs.clone(), dropped: Some(why.clone()) }, turn);
+            (DeadLetterReport::Undeliverable(runs, why), None) if window.has_dead(runs) => {
+                bury(key, &mut window, DeadLetteredRecords { runs: runs.clone(), dropped: Some(why.clone()) }, turn);
             }
             (_, _) => return Err(Refusal::InvalidRecordState),
         }
@@ -120,12 +120,12 @@ impl CoordinatorState {
             && self.group_configs(&key.group).dead_letters().is_none()
         {
             let runs = window.dead().collect();
-            bury(key, window, BuriedRecords { runs, dropped: Some(NoTopic::NotNamed) }, turn);
+            bury(key, window, DeadLetteredRecords { runs, dropped: Some(NoDeadLetterTopic::NotNamed) }, turn);
         }
     }
 }
 
-fn bury(key: &OffsetKey, window: &mut ShareWindow, buried: BuriedRecords, turn: &mut ShareTurn<'_>) {
+fn bury(key: &OffsetKey, window: &mut ShareWindow, buried: DeadLetteredRecords, turn: &mut ShareTurn<'_>) {
     window.bury(&buried.runs, if buried.dropped.is_some() { GiveUpFate::Dropped } else { GiveUpFate::Lettered });
     turn.effects.buried.push((key.clone(), buried));
 }

@@ -79,13 +79,13 @@ pub struct TxnDescription {
 /// What an operator has seen of a transactional id. `None` stands for any value.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct SeenTxn {
+pub struct TxnPrecondition {
     pub producer_epoch: Option<i16>,
     /// This tells transactions of the same epoch apart. It is -1 if the producer had begun none.
     pub started_unix_ms: Option<i64>,
 }
 
-impl SeenTxn {
+impl TxnPrecondition {
     pub fn is(self, txn: &TxnDescription) -> bool {
         self.producer_epoch.is_none_or(|epoch| epoch == txn.producer.epoch)
             && self.started_unix_ms.is_none_or(|started| started == txn.started_wall_ms)

@@ -10,10 +10,10 @@ use super::CoordinatorState;
 use super::moves::{TopicNames, position_of};
 use super::offsets::OffsetKey;
 use super::rows::{RowKey, RowValue};
-use crate::history::{self, GapReason, HistoryEntry, RecordedAbortCause, TopicSpans, WaitingRow};
+use crate::history::{self, GapReason, HistoryEntry, RecordedAbortCause, TopicSpans, UnwrittenHistoryRow};
 use crate::known_bugs::{Bug, is_in};
 use crate::layered::LayeredMap;
-use crate::txn::lost::TxnRecords;
+use crate::txn::lost::TxnRecordRange;
 use crate::txn::{StagedOffset, TxnMetadata};
 use crate::{GroupId, Now, Offset, Outcome, PartitionId, SortedMap, TransactionalId};
 
@@ -29,7 +29,7 @@ const LEAST_LIMIT_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HistoryRow {
-    Waiting(Arc<WaitingRow>),
+    Waiting(Arc<UnwrittenHistoryRow>),
     /// It takes the place of the last record that was written, so that no order is used again.
     Unbroken {
         /// Whether a power cut can lose records that count as written.
@@ -40,7 +40,7 @@ pub enum HistoryRow {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum WriterState {
+pub enum HistoryWriterState {
     #[default]
     Working,
     /// The topic cannot be written, so it is no use to wait for the writer.
@@ -68,13 +68,13 @@ pub enum HistoryInterruption {
 pub(super) struct History {
     /// `None` while the history is off.
     recording: Option<HistoryRecording>,
-    waiting: LayeredMap<u64, Arc<WaitingRow>>,
+    waiting: LayeredMap<u64, Arc<UnwrittenHistoryRow>>,
     tally: LayeredMap<(), Tally>,
     /// The last row, while further entries may join it. It is not stored yet.
-    open_row: Option<Arc<WaitingRow>>,
+    open_row: Option<Arc<UnwrittenHistoryRow>>,
     /// The groups that are on record, each with the key of its row.
     pub(super) groups: LayeredMap<GroupId, u64>,
-    writer: WriterState,
+    writer: HistoryWriterState,
     /// The records that the present step has dropped.
     dropped: u64,
 }
@@ -107,7 +107,7 @@ impl History {
         self.tally.get(&()).copied().unwrap_or_default()
     }
 
-    fn add(&mut self, record: Arc<WaitingRow>) {
+    fn add(&mut self, record: Arc<UnwrittenHistoryRow>) {
         let before = self.tally();
         let replaced = self.waiting.get(&record.order).map_or(0, |row| bytes_of(row));
         let bytes = before.bytes.saturating_add(bytes_of(&record)).saturating_sub(replaced);
@@ -116,7 +116,7 @@ impl History {
     }
 }
 
-fn bytes_of(record: &WaitingRow) -> usize {
+fn bytes_of(record: &UnwrittenHistoryRow) -> usize {
     record.json.len().saturating_add(ROW_BYTES)
 }
 
@@ -215,7 +215,7 @@ impl CoordinatorState {
         id: &TransactionalId,
         outcome: Outcome,
         cause: RecordedAbortCause,
-        records: &dyn Fn(PartitionId) -> TxnRecords,
+        records: &dyn Fn(PartitionId) -> TxnRecordRange,
         now: Now,
     ) -> Option<HistoryEntry> {
         self.recording()?;
@@ -226,9 +226,11 @@ impl CoordinatorState {
         let mut wrote = TopicSpans::new();
         for &part in open.parts.iter() {
             match records(part) {
-                TxnRecords::None => {}
-                TxnRecords::Between { first, last } => add(&mut wrote, part, Some(first), Some(last.saturating_add(1))),
-                TxnRecords::Unknown => add(&mut wrote, part, None, None),
+                TxnRecordRange::None => {}
+                TxnRecordRange::Between { first, last } => {
+                    add(&mut wrote, part, Some(first), Some(last.saturating_add(1)))
+                }
+                TxnRecordRange::Unknown => add(&mut wrote, part, None, None),
             }
         }
         let [mut read, mut moved, mut expired]: [SortedMap<String, TopicSpans>; 3] = Default::default();
@@ -301,18 +303,18 @@ impl CoordinatorState {
     fn max_waiting_bytes(&self, HistoryRecording { reserve_bytes, .. }: HistoryRecording) -> usize {
         let most = self.portions().waiting_history_bytes;
         match (self.history.writer, usize::try_from(reserve_bytes / RESERVE_DIVISOR)) {
-            (WriterState::Working, _) | (_, Ok(0) | Err(_)) => most,
-            (WriterState::Failing, Ok(share)) => share.max(LEAST_LIMIT_BYTES).min(most),
+            (HistoryWriterState::Working, _) | (_, Ok(0) | Err(_)) => most,
+            (HistoryWriterState::Failing, Ok(share)) => share.max(LEAST_LIMIT_BYTES).min(most),
         }
     }
 
     /// Whether decisions must let the writer catch up. The other half of the limit is for the records that cannot wait.
     pub fn is_history_behind(&self) -> bool {
         self.history.tally().bytes >= self.portions().waiting_history_bytes / 2
-            && self.history.writer == WriterState::Working
+            && self.history.writer == HistoryWriterState::Working
     }
 
-    pub fn set_history_writer(&mut self, state: WriterState) {
+    pub fn set_history_writer(&mut self, state: HistoryWriterState) {
         self.history.writer = state;
     }
 
@@ -336,7 +338,9 @@ impl CoordinatorState {
         let open =
             self.history.open_row.take().filter(|row| row.wall_ms == now.wall_ms && row.json.len() < FULL_ROW_BYTES);
         self.history.open_row = Some(match open {
-            Some(row) => self.put_waiting(WaitingRow { json: [&*row.json, b"\n", &json].concat().into(), ..*row }),
+            Some(row) => {
+                self.put_waiting(UnwrittenHistoryRow { json: [&*row.json, b"\n", &json].concat().into(), ..*row })
+            }
             None => self.add_row(recording, json, now),
         });
     }
@@ -346,17 +350,17 @@ impl CoordinatorState {
         HistoryRecording { incarnation, is_relaxed, .. }: HistoryRecording,
         json: Vec<u8>,
         now: Now,
-    ) -> Arc<WaitingRow> {
+    ) -> Arc<UnwrittenHistoryRow> {
         self.close_history_row();
         if self.history.tally().unbroken.is_none() {
             let order = self.next_order();
             self.move_unbroken(Some((order, is_relaxed)));
         }
         let order = self.next_order();
-        self.put_waiting(WaitingRow { order, incarnation, wall_ms: now.wall_ms, json: json.into() })
+        self.put_waiting(UnwrittenHistoryRow { order, incarnation, wall_ms: now.wall_ms, json: json.into() })
     }
 
-    fn put_waiting(&mut self, row: WaitingRow) -> Arc<WaitingRow> {
+    fn put_waiting(&mut self, row: UnwrittenHistoryRow) -> Arc<UnwrittenHistoryRow> {
         let row = Arc::new(row);
         self.rows.put(RowKey::History(row.order), Some(RowValue::History(HistoryRow::Waiting(Arc::clone(&row)))));
         self.history.add(Arc::clone(&row));
@@ -383,7 +387,7 @@ impl CoordinatorState {
     }
 
     /// Iterates in order over the waiting rows whose order is at least `from`.
-    pub fn waiting_rows(&self, from: u64) -> impl Iterator<Item = &Arc<WaitingRow>> {
+    pub fn waiting_rows(&self, from: u64) -> impl Iterator<Item = &Arc<UnwrittenHistoryRow>> {
         self.history.waiting.range(from, |_| true).map(|(_, record)| record)
     }
 

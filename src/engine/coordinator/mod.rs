@@ -43,18 +43,18 @@ use std::sync::Arc;
 
 use crate::access::AccessRules;
 use crate::catalog::Catalog;
-use crate::group::consumer::ConsumerPolicy;
-use crate::group::share::{SessionKey, ShareSession, ShareWindow};
+use crate::group::consumer::ConsumerGroupPolicy;
+use crate::group::share::{ShareSession, ShareSessionKey, ShareWindow};
 use crate::group::{AnyGroup, GroupOverrides};
 use crate::layered::{LayeredMap, RowChange};
 use crate::txn::TxnMetadata;
 use crate::txn::end::PendingMarkers;
-use crate::txn::late::CarrierConnections;
+use crate::txn::late::LastConnections;
 use crate::{GroupId, PartitionId, Refusal, SortedSet, TransactionalId};
 use clients::LastClient;
 use memory::{StateKind, Usage, group_bytes, offset_bytes, window_bytes};
 pub use offsets::OffsetKey;
-use offsets::{OffsetMask, StoredOffset};
+use offsets::{PendingOffsetMask, StoredOffset};
 use rows::{ChangedRows, IdCounters, PartitionRow, RowKey, RowValue};
 use share_wakeups::Wakeups;
 pub use timers::CoordinatorTimer;
@@ -105,7 +105,7 @@ pub struct CoordinatorState {
     /// The transactional id of each current producer id.
     owners: LayeredMap<i64, TransactionalId>,
     clients: LayeredMap<TransactionalId, LastClient>,
-    carriers: LayeredMap<TransactionalId, CarrierConnections>,
+    carriers: LayeredMap<TransactionalId, LastConnections>,
     pub pending_markers: LayeredMap<u64, PendingMarkers>,
     /// The decision id (the key of `pending_markers`) of each transactional id that waits for its markers.
     completing: LayeredMap<TransactionalId, u64>,
@@ -116,7 +116,7 @@ pub struct CoordinatorState {
     pending: LayeredMap<OffsetKey, u32>,
     /// The keys of the committed `offsets` and `windows`, by partition.
     by_part: SortedSet<(PartitionId, GroupId)>,
-    masks: LayeredMap<OffsetKey, OffsetMask>,
+    masks: LayeredMap<OffsetKey, PendingOffsetMask>,
     pub groups: LayeredMap<GroupId, AnyGroup>,
     group_configs: LayeredMap<GroupId, Arc<GroupOverrides>>,
     windows: LayeredMap<OffsetKey, ShareWindow>,
@@ -126,7 +126,7 @@ pub struct CoordinatorState {
     owing: SortedSet<OffsetKey>,
     wakeups: Wakeups,
     sweep: expiry::Sweep,
-    share_sessions: LayeredMap<SessionKey, ShareSession>,
+    share_sessions: LayeredMap<ShareSessionKey, ShareSession>,
     parts: LayeredMap<PartitionId, PartitionRow>,
     id_counters: LayeredMap<(), IdCounters>,
     /// The leader epoch of new topics, once a deletion has raised it above the incarnation.
@@ -138,7 +138,7 @@ pub struct CoordinatorState {
     /// Counts the commits that changed `catalog` or `access`, so that a group can tell when to look at them again.
     revision: u64,
     limits: CoordinatorLimits,
-    policy: ConsumerPolicy,
+    policy: ConsumerGroupPolicy,
     usage: Usage,
     /// The growth that this turn's steps were allowed.
     admitted: Usage,
@@ -169,12 +169,12 @@ pub struct CoordinatorLimits {
     pub state_bytes: usize,
     /// The subscriptions and assignments of one classic group, which are stored in one row.
     pub classic_group_bytes: Option<usize>,
-    pub portions: JobPortions,
+    pub portions: WorkPerTurn,
 }
 
 /// How much of a long job is done at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct JobPortions {
+pub struct WorkPerTurn {
     /// A turn of a sweep ends after about this many ids, groups and offsets.
     pub visits_per_turn: usize,
     /// The most dead letters in one batch, and the most ranges, which are stored with it.
@@ -185,7 +185,7 @@ pub struct JobPortions {
     pub waiting_history_bytes: usize,
 }
 
-impl Default for JobPortions {
+impl Default for WorkPerTurn {
     fn default() -> Self {
         Self { visits_per_turn: 1_000, letters_per_batch: 500, rows_per_commit: 2_000, waiting_history_bytes: 8 << 20 }
     }
@@ -214,7 +214,7 @@ impl CoordinatorState {
         &self.rows
     }
 
-    pub fn portions(&self) -> JobPortions {
+    pub fn portions(&self) -> WorkPerTurn {
         self.limits.portions
     }
 
@@ -373,7 +373,7 @@ impl CoordinatorState {
     }
 
     #[must_use]
-    pub fn with_policy(self, policy: ConsumerPolicy) -> Self {
+    pub fn with_policy(self, policy: ConsumerGroupPolicy) -> Self {
         Self { policy, ..self }
     }
 

@@ -7,7 +7,7 @@ use super::CoordinatorState;
 use super::history::HistoryRow;
 use super::offsets::{OffsetKey, StoredOffset};
 use super::rows::{RowKey, RowValue};
-use crate::history::{HistoryClient, MoveCause, MoveRecord, OffsetSpan, TopicSpans};
+use crate::history::{HistoryClient, OffsetMoveCause, OffsetMoveRecord, OffsetSpan, TopicSpans};
 use crate::known_bugs::{Bug, is_in};
 use crate::log::epochs::topic_id_text;
 use crate::txn::TxnMetadata;
@@ -18,7 +18,7 @@ const PARTITIONS_PER_RECORD: usize = 1_000;
 
 /// Offsets of a group that is on record, as they were before a step.
 #[derive(Debug)]
-pub struct OffsetsBefore {
+pub struct OffsetsBeforeMove {
     group: GroupId,
     offsets: SortedMap<PartitionId, Before>,
 }
@@ -47,7 +47,7 @@ impl CoordinatorState {
     /// Records the offsets that the group has, so that a reader can follow them from here.
     pub fn put_on_record(&mut self, group: GroupId, now: Now) {
         let offsets = self.stored_offsets(&group).map(|(part, _)| (part, Before::default())).collect();
-        self.record_moves(Some(OffsetsBefore { group: group.clone(), offsets }), MoveCause::Start, None, now);
+        self.record_moves(Some(OffsetsBeforeMove { group: group.clone(), offsets }), OffsetMoveCause::Start, None, now);
         let order = self.next_order();
         if !is_in(Bug::GroupLeavesTheRecord) {
             self.rows.put(RowKey::History(order), Some(RowValue::History(HistoryRow::Group(group.clone()))));
@@ -67,24 +67,24 @@ impl CoordinatorState {
         &self,
         group: &GroupId,
         parts: &mut dyn Iterator<Item = PartitionId>,
-    ) -> Option<OffsetsBefore> {
+    ) -> Option<OffsetsBeforeMove> {
         self.history.groups.get(group)?;
         let before =
             |stored: &StoredOffset| Before { offset: position_of(stored), is_in_run: stored.last_move.is_in_run };
         let of = |part| self.offsets.get(&OffsetKey { group: group.clone(), part }).map(before).unwrap_or_default();
-        Some(OffsetsBefore { group: group.clone(), offsets: parts.map(|part| (part, of(part))).collect() })
+        Some(OffsetsBeforeMove { group: group.clone(), offsets: parts.map(|part| (part, of(part))).collect() })
     }
 
     pub fn record_moves(
         &mut self,
-        before: Option<OffsetsBefore>,
-        cause: MoveCause,
+        before: Option<OffsetsBeforeMove>,
+        cause: OffsetMoveCause,
         by: Option<&HistoryClient>,
         now: Now,
     ) {
-        let Some(OffsetsBefore { group, offsets }) = before else { return };
+        let Some(OffsetsBeforeMove { group, offsets }) = before else { return };
         // Only a member's commit has no author. Any other may be a reset by an admin client that looks like a consumer.
-        let is_of_member = cause == MoveCause::Commit && by.is_none();
+        let is_of_member = cause == OffsetMoveCause::Commit && by.is_none();
         let mut moves = Vec::new();
         for (part, Before { offset: from, is_in_run }) in offsets {
             let key = OffsetKey { group: group.clone(), part };
@@ -108,8 +108,14 @@ impl CoordinatorState {
             if !offsets.is_empty() {
                 let group = group.to_string();
                 let by = by.cloned();
-                let moved =
-                    MoveRecord { moved: cause, group, at_unix_ms: now.wall_ms, by, offsets, topic_ids: names.ids };
+                let moved = OffsetMoveRecord {
+                    moved: cause,
+                    group,
+                    at_unix_ms: now.wall_ms,
+                    by,
+                    offsets,
+                    topic_ids: names.ids,
+                };
                 self.record_json(serde_json::to_vec(&moved), now);
             }
         }

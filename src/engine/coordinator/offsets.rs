@@ -13,13 +13,13 @@ use super::groups::GroupTopics;
 use super::overtaking::OvertakingCommit;
 use super::rows::{RowKey, RowValue};
 use super::share_groups::ShareProgress;
-use super::signs::GroupSigns;
+use super::signs::GroupSymptoms;
 use crate::group::share::ShareWindow;
 use crate::group::share::letters::{REDRIVE_SUFFIX, takes_letters};
 use crate::group::streams::StreamsGroup;
 use crate::group::{AnyGroup, CommitKind, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
-use crate::history::MoveCause;
-use crate::txn::{ConsumerOffset, LaterCommit};
+use crate::history::OffsetMoveCause;
+use crate::txn::{ConsumerOffset, LaterPlainCommit};
 use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,18 +37,18 @@ pub struct StoredOffset {
     pub at_wall_ms: i64,
     /// The expiry time, if the client set a retention (O-617).
     pub expires_wall_ms: Option<i64>,
-    pub last_move: LastMove,
+    pub last_move: LastOffsetMove,
 }
 
 impl StoredOffset {
     pub(super) fn new(order: u64, position: ConsumerOffset, now: Now) -> Self {
-        Self { order, position, at_wall_ms: now.wall_ms, expires_wall_ms: None, last_move: LastMove::default() }
+        Self { order, position, at_wall_ms: now.wall_ms, expires_wall_ms: None, last_move: LastOffsetMove::default() }
     }
 }
 
 /// How an offset got its value, as far as this run has seen it. It is not stored.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct LastMove {
+pub struct LastOffsetMove {
     /// When the offset last went forward, or 0.
     pub(super) wall_ms: i64,
     pub(super) by: Mover,
@@ -72,7 +72,7 @@ pub(super) enum Mover {
 
 /// Hides a stored offset while the decisions that wrote it wait for their markers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OffsetMask {
+pub struct PendingOffsetMask {
     /// The value that consumers see meanwhile.
     pub(super) visible: Option<StoredOffset>,
     /// The number of decisions that still wait.
@@ -119,7 +119,7 @@ pub struct GroupProgress {
     /// The open transactions that have staged newer offsets, the oldest for each partition.
     pub pending: SortedMap<PartitionId, Arc<PendingTxn>>,
     pub overtaking: Option<OvertakingCommit>,
-    pub signs: GroupSigns,
+    pub signs: GroupSymptoms,
 }
 
 /// An operator's request to replace one committed offset.
@@ -175,7 +175,7 @@ impl CoordinatorState {
             let key = OffsetKey { group: id.clone(), part: *part };
             let order = self.next_order();
             if let Some(txn) = overtaken.get(part) {
-                let later = LaterCommit { order, generation: claim.generation, position: position.clone() };
+                let later = LaterPlainCommit { order, generation: claim.generation, position: position.clone() };
                 self.store_with_transaction(txn, key, later, &mut overtakings, now);
                 continue;
             }
@@ -220,17 +220,17 @@ impl CoordinatorState {
             mover = self.mover_of_plain_commit(&key, &committed, generation);
         }
         if let Some(mask) = self.masks.get(&key).cloned() {
-            self.masks.put(key.clone(), OffsetMask { visible: Some(committed.clone()), ..mask });
+            self.masks.put(key.clone(), PendingOffsetMask { visible: Some(committed.clone()), ..mask });
         }
         let before = self.offsets.get(&key);
         let repeats_reset = mover != Mover::Unknown
             && before
                 .is_some_and(|it| it.last_move.by == Mover::Unknown && it.position.offset == committed.position.offset);
         let wall_ms = if repeats_reset { 0 } else { moved_wall_ms(before, &committed) };
-        self.store_offset(key, committed, LastMove { wall_ms, by: mover, is_in_run: false });
+        self.store_offset(key, committed, LastOffsetMove { wall_ms, by: mover, is_in_run: false });
     }
 
-    pub(super) fn store_offset(&mut self, key: OffsetKey, committed: StoredOffset, last_move: LastMove) {
+    pub(super) fn store_offset(&mut self, key: OffsetKey, committed: StoredOffset, last_move: LastOffsetMove) {
         self.rows.put(RowKey::Offset(key.group.clone(), key.part), Some(RowValue::Offset(committed.clone())));
         self.offsets.put(key, StoredOffset { last_move, ..committed });
     }
@@ -469,7 +469,7 @@ impl CoordinatorState {
             let expired = self.expired_offsets(&id, retention_ms, now);
             let before = self.offsets_before(&id, &mut expired.iter().map(|key| key.part));
             self.remove_offsets(expired);
-            self.record_moves(before, MoveCause::Expiry, None, now);
+            self.record_moves(before, OffsetMoveCause::Expiry, None, now);
             self.remove_orphaned_windows(&id);
             let empty = self.parts_with_offsets(&id).is_empty() && self.windows_of(&id).next().is_none();
             if empty && self.groups.get(&id).is_some_and(AnyGroup::is_removable) {
@@ -499,7 +499,7 @@ impl CoordinatorState {
         for key in keys {
             if let Some(mask) = self.masks.get(&key).cloned() {
                 let deleted_at = Some(self.next_order());
-                self.masks.put(key.clone(), OffsetMask { visible: None, deleted_at, ..mask });
+                self.masks.put(key.clone(), PendingOffsetMask { visible: None, deleted_at, ..mask });
             }
             self.rows.put(RowKey::Offset(key.group.clone(), key.part), None);
             if self.is_pending(&key) {

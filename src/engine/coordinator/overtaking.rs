@@ -14,10 +14,11 @@ use super::memory::staged_bytes;
 use super::offsets::{Mover, StoredOffset};
 use super::rows::{RowKey, RowValue};
 use super::{CoordinatorState, OffsetKey};
-use crate::history::MoveCause;
+use crate::history::OffsetMoveCause;
 use crate::known_bugs::{Bug, is_in};
 use crate::txn::{
-    ConsumerOffset, EarlierCommit, LaterCommit, OngoingTxn, OvertakenOffset, StagedOffset, TxnMetadata, TxnState,
+    ConsumerOffset, EarlierPlainCommit, LaterPlainCommit, OngoingTxn, OvertakenOffset, StagedOffset, TxnMetadata,
+    TxnState,
 };
 use crate::{GroupId, MemberClaim, Now, Offset, Outcome, PartitionId, Refusal, SortedMap, TransactionalId};
 
@@ -81,7 +82,7 @@ impl CoordinatorState {
     }
 
     /// Returns the plain commit that an abort would take back, unless the offset has been written since.
-    fn commit_to_take_back(&self, key: &OffsetKey, staged: &StagedOffset) -> Option<EarlierCommit> {
+    fn commit_to_take_back(&self, key: &OffsetKey, staged: &StagedOffset) -> Option<EarlierPlainCommit> {
         staged.earlier_commit().filter(|earlier| self.offsets.get(key).is_some_and(|it| it.order == earlier.order))
     }
 
@@ -95,7 +96,7 @@ impl CoordinatorState {
         &mut self,
         id: &TransactionalId,
         key: OffsetKey,
-        later: LaterCommit,
+        later: LaterPlainCommit,
         found: &mut Vec<OvertakingCommit>,
         now: Now,
     ) {
@@ -155,7 +156,7 @@ impl CoordinatorState {
                 self.groups.get(group).is_some_and(|now| now.generation() == generation)
             };
             if from < sent && is_same_member && now.wall_ms.saturating_sub(stored.last_move.wall_ms) < longest_ms {
-                let earlier = EarlierCommit { order: stored.order, from };
+                let earlier = EarlierPlainCommit { order: stored.order, from };
                 passed.push((OvertakingCommit { key, id: id.clone(), sent, committed, now }, earlier));
             }
         }
@@ -173,7 +174,13 @@ impl CoordinatorState {
 
     /// Lets the plain commits that have overtaken this transaction share its outcome. Call it after the decision. The moves go
     /// on record with the cause `recorded`, if there is one.
-    pub fn settle_overtaken(&mut self, ended: &OngoingTxn, outcome: Outcome, recorded: Option<MoveCause>, now: Now) {
+    pub fn settle_overtaken(
+        &mut self,
+        ended: &OngoingTxn,
+        outcome: Outcome,
+        recorded: Option<OffsetMoveCause>,
+        now: Now,
+    ) {
         for group in ended.groups.iter() {
             let overtaken =
                 ended.staged.iter().filter(|(key, staged)| key.group == *group && staged.overtaken.is_some());
@@ -192,14 +199,14 @@ impl CoordinatorState {
     }
 
     fn apply_later_commit(&mut self, key: &OffsetKey, staged: &StagedOffset, now: Now) {
-        let is_last = |later: &&LaterCommit| self.offsets.get(key).is_none_or(|stored| stored.order < later.order);
-        if let Some(LaterCommit { order, generation, position }) = staged.later_commit().filter(is_last) {
+        let is_last = |later: &&LaterPlainCommit| self.offsets.get(key).is_none_or(|stored| stored.order < later.order);
+        if let Some(LaterPlainCommit { order, generation, position }) = staged.later_commit().filter(is_last) {
             self.commit_offset(key.clone(), StoredOffset::new(*order, position.clone(), now), Some(*generation));
         }
     }
 
     fn take_back(&mut self, key: &OffsetKey, staged: &StagedOffset, now: Now) {
-        if let Some(EarlierCommit { order, from }) = self.commit_to_take_back(key, staged) {
+        if let Some(EarlierPlainCommit { order, from }) = self.commit_to_take_back(key, staged) {
             let position = ConsumerOffset { offset: from, leader_epoch: -1, metadata: String::new() };
             self.commit_offset(key.clone(), StoredOffset::new(order, position, now), None);
         }

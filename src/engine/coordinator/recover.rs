@@ -12,7 +12,7 @@ use crate::access::{AccessRules, Acl, DeclaredAccess, SaltSecret, ScramCredentia
 use crate::catalog::{Catalog, Topic};
 use crate::client_metrics::MetricsSubscription;
 use crate::group::consumer::MemberRow;
-use crate::group::share::WindowRow;
+use crate::group::share::ShareWindowRow;
 use crate::group::{GroupConfig, GroupOverrides, GroupRow};
 use crate::quota::{QuotaEntity, QuotaRates};
 use crate::txn::end::{MarkerState, PendingMarkers};
@@ -31,7 +31,7 @@ pub struct LoadedRows {
     pub members: Vec<(GroupId, MemberRow)>,
     pub offsets: Vec<(OffsetKey, StoredOffset)>,
     pub group_configs: Vec<(GroupId, Arc<GroupOverrides>)>,
-    pub windows: Vec<(OffsetKey, WindowRow)>,
+    pub windows: Vec<(OffsetKey, ShareWindowRow)>,
     pub txns: Vec<(TransactionalId, TxnMetadata)>,
     pub clients: Vec<(TransactionalId, LastClient)>,
     /// Staged offsets.

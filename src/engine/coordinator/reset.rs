@@ -11,7 +11,7 @@ use crate::{GroupId, PartitionId, TransactionalId};
 
 /// What a reset removed. The coordinator uses it to notify partitions and waiting requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ResetSummary {
+pub struct BrokerResetSummary {
     /// These two numbers leave out the history.
     pub topics: usize,
     pub partitions: usize,
@@ -33,7 +33,7 @@ impl CoordinatorState {
     /// its producer must not commit a transaction that has lost records.
     ///
     /// Users, ACLs, quotas and subscriptions stay, so a reset neither locks clients out nor lifts a Deny.
-    pub fn reset(&mut self) -> ResetSummary {
+    pub fn reset(&mut self) -> BrokerResetSummary {
         let (listed_topics, partitions) = self.catalog().listed_counts();
         let topics: Vec<Arc<Topic>> = self.catalog().iter().map(Arc::clone).collect();
         let parts: Vec<PartitionId> = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect();
@@ -51,7 +51,7 @@ impl CoordinatorState {
             self.remove_pending_markers(*decision_id);
             self.completing.remove(id.clone());
         }
-        ResetSummary { topics: listed_topics, partitions, parts, groups, open, decisions }
+        BrokerResetSummary { topics: listed_topics, partitions, parts, groups, open, decisions }
     }
 
     fn remove_all_groups(&mut self) -> usize {

@@ -4,10 +4,10 @@ use super::CoordinatorState;
 use super::rows::IdCounters;
 use crate::group::AnyGroup;
 use crate::group::epochs::EpochStep;
-use crate::history::{MoveCause, RecordedAbortCause};
+use crate::history::{OffsetMoveCause, RecordedAbortCause};
 use crate::known_bugs::{Bug, is_in};
 use crate::txn::end::{EndCause, TxnResolution};
-use crate::txn::lost::{LostStage, TxnRecords};
+use crate::txn::lost::{LostCommitStage, TxnRecordRange};
 use crate::txn::{OngoingTxn, TxnMetadata};
 use crate::{
     GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TopicName, TransactionalId,
@@ -75,14 +75,15 @@ impl CoordinatorState {
         if let Some(ongoing) = &aborted {
             // The old producer id begins no further transaction, so its markers need no end.
             let abort = TxnResolution::classic(Outcome::Abort, EndCause::Admin);
-            let entry = self.entry_of(id, Outcome::Abort, RecordedAbortCause::Restore, &|_| TxnRecords::Unknown, now);
+            let entry =
+                self.entry_of(id, Outcome::Abort, RecordedAbortCause::Restore, &|_| TxnRecordRange::Unknown, now);
             self.decide(id, ongoing.number, abort, &|_| Some(Offset::MAX), now)?;
             if let Some(entry) = entry {
                 self.record(entry, now);
             }
             // The history has a gap here, as which an earlier release also reads the record of an abort.
-            self.settle_overtaken(ongoing, Outcome::Abort, Some(MoveCause::Abort), now);
-            self.keep_unfinished(id, &txn, LostStage::Restored, &|_| TxnRecords::Unknown, now);
+            self.settle_overtaken(ongoing, Outcome::Abort, Some(OffsetMoveCause::Abort), now);
+            self.keep_unfinished(id, &txn, LostCommitStage::Restored, &|_| TxnRecordRange::Unknown, now);
         }
         let new = if is_in(Bug::RestoreOnlyRaisesEpoch) {
             Producer { epoch: old.epoch.saturating_add(1), ..old }

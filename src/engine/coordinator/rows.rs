@@ -9,7 +9,7 @@ use crate::access::{Acl, DeclaredAccess, SaltSecret, ScramCredential, ScramMecha
 use crate::catalog::TopicSettings;
 use crate::client_metrics::MetricsSubscription;
 use crate::group::GroupOverrides;
-use crate::group::share::WindowRow;
+use crate::group::share::ShareWindowRow;
 use crate::quota::{QuotaEntity, QuotaRates};
 use crate::txn::end::PendingMarkers;
 use crate::txn::lost::UnfinishedTxn;
@@ -99,7 +99,7 @@ pub enum RowValue {
     Member(Vec<u8>),
     GroupConfigs(Arc<GroupOverrides>),
     Offset(StoredOffset),
-    Window(WindowRow),
+    Window(ShareWindowRow),
     /// A transactional id. Its staged offsets are separate rows.
     Txn(TxnMetadata),
     Client(LastClient),

@@ -7,12 +7,12 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::CoordinatorState;
-use super::dead_letters::BuriedRecords;
+use super::dead_letters::DeadLetteredRecords;
 use super::offsets::OffsetKey;
 use super::share_ranges::Growth;
 use crate::group::share::{
-    AckBatch, AcquireAllowance, AcquiredRange, DeliveryTally, SessionEpoch, SessionKey, SessionView, ShareFetchTicket,
-    ShareOffer, SharePosition, ShareSession, ShareWindow,
+    AckBatch, AcquireAllowance, AcquiredRange, DeliveryTally, ShareFetchTicket, ShareOffer, SharePosition,
+    ShareSession, ShareSessionEpoch, ShareSessionKey, ShareSessionView, ShareWindow,
 };
 use crate::group::{GroupConfig, GroupSettings};
 use crate::known_bugs::{Bug, is_in};
@@ -24,8 +24,8 @@ const SESSION_PARTS: usize = 1 << 17;
 /// What a ShareFetch or ShareAcknowledge does before any record is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SessionRequest {
-    pub key: SessionKey,
-    pub epoch: SessionEpoch,
+    pub key: ShareSessionKey,
+    pub epoch: ShareSessionEpoch,
     pub connection: u64,
     pub added: Vec<PartitionId>,
     pub forgotten: Vec<PartitionId>,
@@ -38,7 +38,7 @@ pub struct BegunShareFetch {
     /// A result for each partition with acknowledgments, in request order.
     pub acks: Vec<Result<(), Refusal>>,
     pub ticket: ShareFetchTicket,
-    pub view: SessionView,
+    pub view: ShareSessionView,
 }
 
 /// What is to be done once a step is stored.
@@ -47,7 +47,7 @@ pub struct ShareEffects {
     /// The parked requests that have lost their session, or whose view was out of date when they arrived.
     pub woken: Vec<ReplyTo>,
     pub tallies: Vec<DeliveryTally>,
-    pub buried: Vec<(OffsetKey, BuriedRecords)>,
+    pub buried: Vec<(OffsetKey, DeadLetteredRecords)>,
 }
 
 /// The surroundings and the effects of one step.
@@ -68,7 +68,7 @@ impl CoordinatorState {
         let ticket = self.next_order();
         let SessionRequest { key, epoch, connection, acks, .. } = request;
         let next = match (*epoch, self.share_sessions.get(key)) {
-            (SessionEpoch::Open, _) => Some(ShareSession {
+            (ShareSessionEpoch::Open, _) => Some(ShareSession {
                 connection: *connection,
                 next_epoch: 1,
                 ticket,
@@ -76,15 +76,15 @@ impl CoordinatorState {
                 parked: None,
             }),
             (_, None) => return Err(Refusal::ShareSessionNotFound),
-            (SessionEpoch::Close, Some(_)) => None,
-            (SessionEpoch::Continue(epoch), Some(session)) if epoch == session.next_epoch => {
+            (ShareSessionEpoch::Close, Some(_)) => None,
+            (ShareSessionEpoch::Continue(epoch), Some(session)) if epoch == session.next_epoch => {
                 Some(ShareSession { next_epoch: epoch.checked_add(1).unwrap_or(1), ticket, ..session.clone() })
             }
-            (SessionEpoch::Continue(_), Some(_)) => return Err(Refusal::InvalidShareSessionEpoch),
+            (ShareSessionEpoch::Continue(_), Some(_)) => return Err(Refusal::InvalidShareSessionEpoch),
         };
         let next = next.map(|session| self.with_parts(session, request, turn.broker)).transpose()?;
         let acks = acks.iter().map(|(part, batches)| self.acknowledge(key, *part, batches, turn)).collect();
-        if !matches!(epoch, SessionEpoch::Continue(_)) {
+        if !matches!(epoch, ShareSessionEpoch::Continue(_)) {
             self.end_session(key, turn);
         }
         if let Some(mut next) = next {
@@ -102,7 +102,7 @@ impl CoordinatorState {
         broker: &GroupConfig,
     ) -> Result<ShareSession, Refusal> {
         let has = |part: &PartitionId| session.parts.binary_search(part).is_ok();
-        if request.epoch != SessionEpoch::Open && request.forgotten.is_empty() && request.added.iter().all(has) {
+        if request.epoch != ShareSessionEpoch::Open && request.forgotten.is_empty() && request.added.iter().all(has) {
             return Ok(session);
         }
         let mut parts: SortedSet<PartitionId> = session.parts.iter().chain(&request.added).copied().collect();
@@ -122,7 +122,7 @@ impl CoordinatorState {
 
     fn acknowledge(
         &mut self,
-        SessionKey { group, member }: &SessionKey,
+        ShareSessionKey { group, member }: &ShareSessionKey,
         part: PartitionId,
         batches: &[AckBatch],
         turn: &mut ShareTurn<'_>,
@@ -170,11 +170,11 @@ impl CoordinatorState {
     }
 
     /// The session's locks become due, and their timer takes the records back.
-    fn end_session(&mut self, key: &SessionKey, turn: &mut ShareTurn<'_>) {
+    fn end_session(&mut self, key: &ShareSessionKey, turn: &mut ShareTurn<'_>) {
         let Some(session) = self.share_sessions.get(key) else { return };
         turn.effects.woken.extend(session.parked.as_ref().map(|parked| parked.to));
         self.share_sessions.remove(key.clone());
-        let SessionKey { group, member } = key;
+        let ShareSessionKey { group, member } = key;
         let locked = self.windows_of(group).filter(|(_, window)| window.has_locks_of(member));
         for (part, mut window) in locked.map(|(part, window)| (part, window.clone())).collect::<Vec<_>>() {
             window.end_locks_of(member, turn.now);
@@ -187,7 +187,7 @@ impl CoordinatorState {
     }
 
     /// A request that has lost its session gets no positions.
-    pub fn session_view(&self, ticket: &ShareFetchTicket, broker: &GroupConfig) -> SessionView {
+    pub fn session_view(&self, ticket: &ShareFetchTicket, broker: &GroupConfig) -> ShareSessionView {
         let key = &ticket.key;
         let settings = self.group_settings(&key.group, broker);
         let parts = self.session_of(ticket).into_iter().flat_map(|session| session.parts.iter());
@@ -195,7 +195,7 @@ impl CoordinatorState {
         let positions = existing
             .map(|part| (*part, self.position(&OffsetKey { group: key.group.clone(), part: *part }, &settings)))
             .collect();
-        SessionView { settings, positions }
+        ShareSessionView { settings, positions }
     }
 
     pub(super) fn position(&self, key: &OffsetKey, settings: &GroupSettings) -> SharePosition {
@@ -215,7 +215,7 @@ impl CoordinatorState {
         mut allowance: AcquireAllowance,
         turn: &mut ShareTurn<'_>,
     ) -> Vec<Vec<AcquiredRange>> {
-        let SessionKey { group, member } = &ticket.key;
+        let ShareSessionKey { group, member } = &ticket.key;
         let settings = self.group_settings(group, turn.broker);
         let has_session = self.session_of(ticket).is_some();
         let acquire = |(part, offer): &(PartitionId, ShareOffer)| {

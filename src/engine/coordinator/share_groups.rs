@@ -13,7 +13,8 @@ use crate::fetch::Isolation;
 use crate::group::consumer::HeartbeatReply;
 use crate::group::epochs::HeartbeatError;
 use crate::group::share::{
-    ShareContext, ShareGroup, ShareHeartbeat, SharePosition, ShareStep, ShareWindow, WindowRow, WindowView, is_valid_id,
+    ShareContext, ShareGroup, ShareHeartbeat, SharePosition, ShareStep, ShareWindow, ShareWindowRow, ShareWindowView,
+    is_valid_id,
 };
 use crate::group::{AnyGroup, GroupConfig};
 use crate::log::restore_gaps::UnusedOffsets;
@@ -42,7 +43,7 @@ const MAX_LISTED_LOCKS: usize = 1_000;
 
 /// A start offset for a partition that has none, or the end of a log that the group's position is beyond.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct WindowPlacement {
+pub struct ShareStartOffset {
     pub part: PartitionId,
     pub seen: SharePosition,
     pub offset: Offset,
@@ -104,7 +105,7 @@ impl CoordinatorState {
     }
 
     /// Returns what the group has in flight and has given up.
-    pub fn window_views(&self, id: &GroupId) -> Vec<(PartitionId, WindowView)> {
+    pub fn window_views(&self, id: &GroupId) -> Vec<(PartitionId, ShareWindowView)> {
         let mut room = MAX_LISTED_LOCKS;
         let view = |(part, window): (PartitionId, &ShareWindow)| {
             let view = window.view(room);
@@ -144,9 +145,9 @@ impl CoordinatorState {
 
     /// Moves the group to where a ShareFetch has found that it must continue, unless another one has come first. A
     /// partition for which there is no memory stays without a start offset.
-    pub fn place_windows(&mut self, id: &GroupId, placements: &[WindowPlacement], broker: &GroupConfig, now: Now) {
+    pub fn place_windows(&mut self, id: &GroupId, placements: &[ShareStartOffset], broker: &GroupConfig, now: Now) {
         let settings = self.group_settings(id, broker);
-        for WindowPlacement { part, seen, offset } in placements {
+        for ShareStartOffset { part, seen, offset } in placements {
             let key = OffsetKey { group: id.clone(), part: *part };
             if self.position(&key, &settings) == *seen {
                 let known = self.windows.get(&key).map(|window| window.cut_at(*offset));
@@ -203,7 +204,7 @@ impl CoordinatorState {
 
     /// Restores the share groups. It deletes the windows whose partition is deleted, or whose id it
     /// has given to another group. Partitions and the other groups must be loaded.
-    pub(super) fn load_windows(&mut self, rows: Vec<(OffsetKey, WindowRow)>) {
+    pub(super) fn load_windows(&mut self, rows: Vec<(OffsetKey, ShareWindowRow)>) {
         for (OffsetKey { group: id, part }, row) in rows {
             if !self.has_part(part) || self.groups.get(&id).is_some_and(|group| group.share().is_none()) {
                 self.rows.put(RowKey::Window(id, part), None);

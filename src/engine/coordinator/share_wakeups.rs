@@ -9,8 +9,8 @@ use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use super::share_fetches::ShareTurn;
 use crate::group::GroupConfig;
-use crate::group::share::SessionKey;
-use crate::group::share::{ParkedShareFetch, SessionView, ShareFetchTicket, SharePosition, ShareSession};
+use crate::group::share::ShareSessionKey;
+use crate::group::share::{ParkedShareFetch, ShareFetchTicket, SharePosition, ShareSession, ShareSessionView};
 use crate::known_bugs::{Bug, is_in};
 use crate::{GroupId, PartitionId, ReplyTo, SortedSet};
 
@@ -28,7 +28,7 @@ impl CoordinatorState {
     pub fn park_share_fetch(
         &mut self,
         ticket: &ShareFetchTicket,
-        seen: &Arc<SessionView>,
+        seen: &Arc<ShareSessionView>,
         to: ReplyTo,
         turn: &mut ShareTurn<'_>,
     ) {
@@ -57,7 +57,7 @@ impl CoordinatorState {
             let settings = self.group_settings(&group, broker);
             let sessions = self
                 .share_sessions
-                .range(SessionKey { group: group.clone(), member: "".into() }, |key| key.group == group);
+                .range(ShareSessionKey { group: group.clone(), member: "".into() }, |key| key.group == group);
             let mut outdated = Vec::new();
             let mut position = None;
             for (key, session) in sessions {
@@ -90,7 +90,7 @@ impl CoordinatorState {
             self.note_for_wakeups(&group, None);
             let mut sessions = self
                 .share_sessions
-                .range(SessionKey { group: group.clone(), member: "".into() }, |key| key.group == group);
+                .range(ShareSessionKey { group: group.clone(), member: "".into() }, |key| key.group == group);
             if sessions.any(|(_, session)| session.parked.is_some()) {
                 self.wakeups.cramped.insert(group.clone());
             }

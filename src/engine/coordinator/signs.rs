@@ -20,7 +20,7 @@ const RUN_ENDS_MS: i64 = 360_000;
 const MAX_NOTED_PARTS: usize = 16;
 
 #[derive(Debug, Clone, Default)]
-pub struct GroupSigns {
+pub struct GroupSymptoms {
     pub(super) waits: Vec<AwaitedMember>,
     /// The partitions whose offsets have gone forward lately.
     pub(super) moving: SortedSet<PartitionId>,
@@ -120,8 +120,8 @@ impl CoordinatorState {
         description: &GroupDescription,
         aborting_ids: &SortedMap<&TransactionalId, &AbortRun>,
         now: Now,
-    ) -> GroupSigns {
-        let mut signs = GroupSigns { waits: group.waits(now), ..GroupSigns::default() };
+    ) -> GroupSymptoms {
+        let mut signs = GroupSymptoms { waits: group.waits(now), ..GroupSymptoms::default() };
         let is_recent = |wall_ms: i64| wall_ms > 0 && now.wall_ms.saturating_sub(wall_ms) < PROGRESS_MS;
         for (part, stored) in self.stored_offsets(id) {
             // An operator's reset is no progress of the members.

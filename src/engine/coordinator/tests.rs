@@ -15,9 +15,9 @@ mod unfinished;
 
 use super::offsets::OffsetLookup;
 use super::recover::LoadedRows;
-use super::transactions::InitOutcome;
+use super::transactions::InitProducerOutcome;
 use super::*;
-use crate::catalog::{BrokerLevels, CreateTopic, NameCase, ReplicationPolicy, TopicDefaults};
+use crate::catalog::{BrokerConfigLevels, CreateTopic, NameCase, ReplicationPolicy, TopicDefaults};
 use crate::group::GroupConfig;
 use crate::txn::end::EndCause;
 use crate::txn::end::MarkerState;
@@ -76,7 +76,7 @@ impl Bench {
             partitions: 1,
             node_id: 1,
             replication: ReplicationPolicy::Refuse,
-            levels: BrokerLevels::default(),
+            levels: BrokerConfigLevels::default(),
             case: NameCase::Distinguished,
         };
         let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };
@@ -96,7 +96,8 @@ impl Bench {
 
     fn init(&mut self, id: &str) -> Producer {
         let request = InitRequest { timeout_ms: 1_000, expected: None };
-        let InitOutcome::Ready(producer) = self.coordinator.init_producer(&id.into(), request, self.now()).unwrap()
+        let InitProducerOutcome::Ready(producer) =
+            self.coordinator.init_producer(&id.into(), request, self.now()).unwrap()
         else {
             panic!("open")
         };

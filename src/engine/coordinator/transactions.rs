@@ -13,16 +13,16 @@ use smallvec::SmallVec;
 
 use super::expiry::Sweep;
 use super::memory::{StateKind, id_bytes, open_bytes, staged_bytes};
-use super::offsets::{LastMove, Mover, OffsetKey, OffsetMask, StoredOffset, moved_wall_ms};
+use super::offsets::{LastOffsetMove, Mover, OffsetKey, PendingOffsetMask, StoredOffset, moved_wall_ms};
 use super::rows::{IdCounters, RowKey, RowValue};
 use super::{CoordinatorState, LimitKind, PRODUCER_ID_BLOCK};
 use crate::group::{ClassicGroup, commit_to_unknown};
 use crate::known_bugs::{Bug, is_in};
 use crate::partition::TxnProtocol;
 use crate::txn::end::{
-    EndCheck, MarkerState, PendingMarker, PendingMarkers, TxnResolution, check_end, check_end_by_epoch, end,
+    EndTxnCheck, MarkerState, PendingMarker, PendingMarkers, TxnResolution, check_end, check_end_by_epoch, end,
 };
-use crate::txn::init::{InitRequest, InitStep, init};
+use crate::txn::init::{InitProducerStep, InitRequest, init};
 use crate::txn::{
     ConsumerOffset, LAST_EPOCH, OngoingTxn, OvertakenOffset, StagedOffset, TxnAddition, TxnClaim, TxnMetadata, TxnState,
 };
@@ -46,7 +46,7 @@ pub struct AddedPartitions {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum InitOutcome {
+pub enum InitProducerOutcome {
     /// This producer now owns the id.
     Ready(Producer),
     /// The open transaction with this number must be aborted first.
@@ -65,7 +65,7 @@ impl CoordinatorState {
         id: &TransactionalId,
         request: InitRequest,
         now: Now,
-    ) -> Result<InitOutcome, Refusal> {
+    ) -> Result<InitProducerOutcome, Refusal> {
         if id.is_empty() {
             return Err(Refusal::InvalidRequest);
         }
@@ -81,17 +81,17 @@ impl CoordinatorState {
         let needs_fresh = before.as_ref().is_none_or(|txn| txn.producer.epoch >= LAST_EPOCH);
         let fresh = if needs_fresh { self.id_counters().next_producer_id } else { -1 };
         match init(before.as_ref(), request, fresh, now)? {
-            InitStep::Owned { next, used_fresh } => {
+            InitProducerStep::Owned { next, used_fresh } => {
                 if used_fresh {
                     self.allocate_producer_id();
                 }
                 let producer = next.producer;
                 self.put_txn(id, next);
-                Ok(InitOutcome::Ready(producer))
+                Ok(InitProducerOutcome::Ready(producer))
             }
-            InitStep::AbortFirst => {
+            InitProducerStep::AbortFirst => {
                 let number = before.as_ref().and_then(TxnMetadata::ongoing).map_or(0, |ongoing| ongoing.number);
-                Ok(InitOutcome::AbortFirst { number })
+                Ok(InitProducerOutcome::AbortFirst { number })
             }
         }
     }
@@ -320,7 +320,7 @@ impl CoordinatorState {
         claimed: TxnClaim<'_>,
         outcome: Outcome,
         protocol: TxnProtocol,
-    ) -> Result<(EndCheck, u64), Refusal> {
+    ) -> Result<(EndTxnCheck, u64), Refusal> {
         let TxnClaim { id, producer } = claimed;
         let txn = self.txn(id)?;
         let check = match protocol {
@@ -412,13 +412,13 @@ impl CoordinatorState {
             StoredOffset { expires_wall_ms: Some(i64::MAX), ..StoredOffset::new(staged.order, staged.position, now) };
         let before = self.offsets.get(&key).cloned();
         let mask = match self.masks.get(&key).cloned() {
-            Some(mask) => OffsetMask { holders: mask.holders.saturating_add(1), ..mask },
-            None => OffsetMask { visible: before.clone(), holders: 1, deleted_at: None },
+            Some(mask) => PendingOffsetMask { holders: mask.holders.saturating_add(1), ..mask },
+            None => PendingOffsetMask { visible: before.clone(), holders: 1, deleted_at: None },
         };
         self.masks.put(key.clone(), mask);
         if before.as_ref().is_none_or(|before| before.order < committed.order) {
             let wall_ms = moved_wall_ms(before.as_ref(), &committed);
-            let last_move = LastMove { wall_ms, by: Mover::Transaction(id.clone()), is_in_run: false };
+            let last_move = LastOffsetMove { wall_ms, by: Mover::Transaction(id.clone()), is_in_run: false };
             self.store_offset(key, committed.clone(), last_move);
         } else if let Some(later) = self.offsets.get_mut(&key)
             && let Mover::Member { from: from @ 0.., .. } = &mut later.last_move.by
@@ -511,7 +511,7 @@ impl CoordinatorState {
         let newest = mask.visible.as_ref().map(|visible| visible.order).max(mask.deleted_at);
         let newer = newest.is_none_or(|order| order < committed.order);
         let visible = if newer { Some(committed.clone()) } else { mask.visible };
-        self.masks.put(key.clone(), OffsetMask { visible, holders: mask.holders.saturating_sub(1), ..mask });
+        self.masks.put(key.clone(), PendingOffsetMask { visible, holders: mask.holders.saturating_sub(1), ..mask });
     }
 
     /// Deletes a decision's row. All of its markers must be on disk. The deletion may be flushed at any later time,

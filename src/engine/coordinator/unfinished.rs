@@ -8,7 +8,7 @@ use super::rows::{RowKey, RowValue};
 use super::{CoordinatorState, OffsetKey, ReachedLimit};
 use crate::known_bugs::{Bug, is_in};
 use crate::layered::LayeredMap;
-use crate::txn::lost::{AbortedOffset, LostStage, TxnRecords, UnfinishedTxn, replay_id, replayed_by};
+use crate::txn::lost::{AbortedOffset, LostCommitStage, TxnRecordRange, UnfinishedTxn, replay_id, replayed_by};
 use crate::txn::{TxnClaim, TxnMetadata, TxnState};
 use crate::{Now, Offset, PartitionId, Producer, Refusal, SortedMap, TransactionalId};
 
@@ -126,8 +126,8 @@ impl CoordinatorState {
         &mut self,
         id: &TransactionalId,
         before: &TxnMetadata,
-        stage: LostStage,
-        records: &dyn Fn(PartitionId) -> TxnRecords,
+        stage: LostCommitStage,
+        records: &dyn Fn(PartitionId) -> TxnRecordRange,
         now: Now,
     ) {
         let Some(open) = before.ongoing().filter(|open| replayed_by(id).is_none() && !open.lacks_records) else {
@@ -152,7 +152,7 @@ impl CoordinatorState {
             aborted_wall_ms: now.wall_ms,
             has_offsets,
             offsets,
-            parts: parts.filter(|(_, records)| *records != TxnRecords::None).collect(),
+            parts: parts.filter(|(_, records)| *records != TxnRecordRange::None).collect(),
             stage,
         };
         if !txn.parts.is_empty() && self.make_room_for(&txn) {
@@ -193,12 +193,12 @@ impl CoordinatorState {
         let number = *self.unfinished.by_producer.get(&claimed.producer)?;
         let txn = self
             .unfinished(number)
-            .filter(|txn| txn.id == *claimed.id && matches!(txn.stage, LostStage::Aborted(_)))?;
+            .filter(|txn| txn.id == *claimed.id && matches!(txn.stage, LostCommitStage::Aborted(_)))?;
         if self.is_repeated(txn) {
             return None;
         }
         let lost =
-            UnfinishedTxn { stage: LostStage::Lost { commit_wall_ms: now.wall_ms }, ..UnfinishedTxn::clone(txn) };
+            UnfinishedTxn { stage: LostCommitStage::Lost { commit_wall_ms: now.wall_ms }, ..UnfinishedTxn::clone(txn) };
         if is_in(Bug::LostCommitNotStored) {
             self.unfinished.put(number, Arc::new(lost));
             return None;
@@ -218,13 +218,13 @@ impl CoordinatorState {
                 Some(_) | None => return false,
             }
         }
-        has_later_commit && matches!(txn.stage, LostStage::Aborted(_) | LostStage::Lost { .. })
+        has_later_commit && matches!(txn.stage, LostCommitStage::Aborted(_) | LostCommitStage::Lost { .. })
     }
 
     /// Whether a restore has aborted this producer's transaction.
     pub fn was_aborted_by_restore(&self, claimed: TxnClaim<'_>) -> bool {
         let txn = self.unfinished.by_producer.get(&claimed.producer).and_then(|number| self.unfinished(*number));
-        txn.is_some_and(|txn| txn.id == *claimed.id && txn.stage == LostStage::Restored)
+        txn.is_some_and(|txn| txn.id == *claimed.id && txn.stage == LostCommitStage::Restored)
     }
 
     /// Checks that an id may get a new producer or add partitions, if it is that of a replay. The new producer fences every earlier
@@ -250,8 +250,8 @@ impl CoordinatorState {
     pub(super) fn note_commit(&mut self, id: &TransactionalId, now: Now) {
         let Some(number) = replayed_by(id) else { return };
         let Some(txn) = self.unfinished(number) else { return };
-        let LostStage::Lost { commit_wall_ms } = txn.stage else { return };
-        let stage = LostStage::Replayed { commit_wall_ms, replayed_wall_ms: now.wall_ms };
+        let LostCommitStage::Lost { commit_wall_ms } = txn.stage else { return };
+        let stage = LostCommitStage::Replayed { commit_wall_ms, replayed_wall_ms: now.wall_ms };
         let replayed = UnfinishedTxn { stage, ..UnfinishedTxn::clone(txn) };
         if is_in(Bug::ReplayNotStored) {
             return self.unfinished.put(number, Arc::new(replayed));
@@ -279,11 +279,11 @@ impl CoordinatorState {
 
     fn has_records(&self, txn: &UnfinishedTxn) -> bool {
         txn.parts.iter().any(|(part, records)| match (self.part(*part), records) {
-            (Some(row), TxnRecords::Between { last, .. }) => {
+            (Some(row), TxnRecordRange::Between { last, .. }) => {
                 let clean_end = self.unfinished.clean_ends.get(part).copied().unwrap_or(0);
                 row.log_start.max(clean_end) <= *last
             }
-            (None, _) | (_, TxnRecords::None | TxnRecords::Unknown) => false,
+            (None, _) | (_, TxnRecordRange::None | TxnRecordRange::Unknown) => false,
         })
     }
 

@@ -70,9 +70,9 @@ impl AbortedSet {
 /// A scan that a download has interrupted continues where it had ended, and later consumers need none. What is hidden
 /// below the last stable offset stays so.
 #[derive(Debug, Clone, Default)]
-pub struct HiddenStretches(VecDeque<Range<Offset>>);
+pub struct AbortedOffsetRanges(VecDeque<Range<Offset>>);
 
-impl HiddenStretches {
+impl AbortedOffsetRanges {
     /// Returns the first offset at or above `from` that is not known to be hidden.
     pub fn end_from(&self, from: Offset) -> Offset {
         self.0.iter().find(|stretch| stretch.contains(&from)).map_or(from, |stretch| stretch.end)
@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn stretches_are_joined_and_bounded() {
-        let mut stretches = HiddenStretches::default();
+        let mut stretches = AbortedOffsetRanges::default();
         for stretch in [10..20, 30..40, 20..30, 50..60] {
             stretches.add(stretch);
         }

@@ -39,7 +39,7 @@ pub fn chosen(candidates: &[i32], part: PartitionId) -> Option<i32> {
 /// The partitions that the leader has sent one connection away for. A consumer that asks for one again cannot use the
 /// follower or ignores the advice, so it is served for a while. Partitions may share a bit, which only delays a redirect.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct SentAway {
+pub struct RedirectedPartitions {
     bits: u128,
     sent_mono_ms: i64,
     /// When it was last spared, and for how long.
@@ -56,7 +56,7 @@ pub struct RedirectedFetch {
     pub has_records: bool,
 }
 
-impl SentAway {
+impl RedirectedPartitions {
     /// Returns whether the partitions of one request that belong on followers are sent there.
     pub fn redirects(&mut self, parts: &[RedirectedFetch], mono_ms: i64) -> bool {
         let bit = |it: &RedirectedFetch| 1_u128.rotate_left(u32::try_from(it.part.0.rem_euclid(128)).unwrap_or(0));
@@ -93,7 +93,7 @@ pub fn refusal_on_follower(refusal: Refusal) -> Refusal {
 
 #[cfg(test)]
 mod tests {
-    use super::{PartitionId, ReadReplica, RedirectedFetch, SentAway, candidates, chosen};
+    use super::{PartitionId, ReadReplica, RedirectedFetch, RedirectedPartitions, candidates, chosen};
 
     #[test]
     fn a_rack_goes_before_spreading() {
@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn a_consumer_that_comes_back_is_served_for_a_while() {
-        let mut sent = SentAway::default();
+        let mut sent = RedirectedPartitions::default();
         let first = [(0, 1, true), (1, 2, true), (60_000, 1, false), (61_000, 3, false), (62_000, 1, true)];
         let soon = [(62_001, 2, false), (66_000, 2, false), (66_001, 2, true)];
         let late = [(90_000, 2, false), (92_000, 2, true)];
@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn a_consumer_that_has_waited_in_vain_is_served_for_longer_than_that() {
         for (offset, has_records, spared_ms) in [(7, true, 120_000), (8, true, 2_000), (7, false, 2_000)] {
-            let (mut sent, part) = (SentAway::default(), PartitionId(1));
+            let (mut sent, part) = (RedirectedPartitions::default(), PartitionId(1));
             assert!(sent.redirects(&[RedirectedFetch { part, offset: 7, has_records: true }], 0));
             let back = [30_000, 29_999 + spared_ms, 30_000 + spared_ms]
                 .map(|mono_ms| sent.redirects(&[RedirectedFetch { part, offset, has_records }], mono_ms));

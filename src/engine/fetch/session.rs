@@ -17,7 +17,7 @@ pub struct PartitionFetch {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReportedOffsets {
+pub struct LastFetchedOffsets {
     /// The partition that the name referred to. It changes when the topic is recreated.
     pub part: PartitionId,
     pub bounds: ReadBounds,
@@ -27,14 +27,14 @@ pub struct ReportedOffsets {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FetchOutcome {
     Refused,
-    Diverged(ReportedOffsets),
-    Empty(ReportedOffsets),
-    Records(ReportedOffsets),
+    Diverged(LastFetchedOffsets),
+    Empty(LastFetchedOffsets),
+    Records(LastFetchedOffsets),
 }
 
 /// A partition's *order* is its place in the order of reading. No order is used twice.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SessionPartitions<W = ()> {
+pub struct FetchSessionParts<W = ()> {
     /// What the caller keeps between two requests in order to learn which partitions have changed.
     pub watch: W,
     by_order: SortedMap<u64, CachedPartition>,
@@ -47,13 +47,13 @@ pub struct SessionPartitions<W = ()> {
 struct CachedPartition {
     fetch: PartitionFetch,
     /// `None` if the next response must include the partition.
-    reported: Option<ReportedOffsets>,
+    reported: Option<LastFetchedOffsets>,
 }
 
 /// The approximate memory of one partition, with its part of the watch and without its topic's name.
 const PARTITION_OVERHEAD_BYTES: usize = 320;
 
-impl<W: Default> SessionPartitions<W> {
+impl<W: Default> FetchSessionParts<W> {
     /// If a partition is listed twice, the later entry wins.
     pub fn of(fetches: Vec<PartitionFetch>) -> Self {
         let mut session = Self::default();

@@ -3,7 +3,7 @@
 //! A request borrows its session and releases it with the response. Evicting a session is always safe, because its
 //! client then gets an error and sends a full request.
 
-use super::session::SessionPartitions;
+use super::session::FetchSessionParts;
 use crate::access::Principal;
 use crate::counts::without;
 use crate::{Refusal, SortedMap, SortedSet};
@@ -29,14 +29,14 @@ pub enum FetchKind<W = ()> {
     Sessionless,
     /// The request lists all of its partitions and asks for a new session.
     Full,
-    Incremental(SessionLoan<W>),
+    Incremental(BorrowedFetchSession<W>),
 }
 
 /// A session that a request is using.
 #[derive(Debug, PartialEq, Eq)]
-pub struct SessionLoan<W = ()> {
+pub struct BorrowedFetchSession<W = ()> {
     pub id: i32,
-    pub session: SessionPartitions<W>,
+    pub session: FetchSessionParts<W>,
     number: u64,
 }
 
@@ -67,7 +67,7 @@ struct CachedSession<W> {
 
 #[derive(Debug)]
 enum SessionSlot<W> {
-    Idle(SessionPartitions<W>),
+    Idle(FetchSessionParts<W>),
     /// A request holds the loan with this number.
     Lent(u64),
 }
@@ -98,7 +98,7 @@ impl<W: Default> FetchSessionCache<W> {
                 self.loans = number;
                 cached.epoch = epoch.checked_add(1).unwrap_or(1);
                 cached.used_ms = now_ms;
-                Ok(FetchKind::Incremental(SessionLoan { id, session, number }))
+                Ok(FetchKind::Incremental(BorrowedFetchSession { id, session, number }))
             }
             lent @ SessionSlot::Lent(_) => {
                 cached.slot = lent;
@@ -111,7 +111,7 @@ impl<W: Default> FetchSessionCache<W> {
     pub fn insert(
         &mut self,
         owner: Principal,
-        session: SessionPartitions<W>,
+        session: FetchSessionParts<W>,
         now_ms: i64,
         mut random_id: impl FnMut() -> i32,
     ) -> i32 {
@@ -135,8 +135,8 @@ impl<W: Default> FetchSessionCache<W> {
 
     /// Ends a loan and returns the session id for the response. That is 0 if the session has no partition left
     /// (F-710), was evicted meanwhile, or no longer fits.
-    pub fn release(&mut self, loan: SessionLoan<W>, now_ms: i64) -> i32 {
-        let SessionLoan { id, session, number } = loan;
+    pub fn release(&mut self, loan: BorrowedFetchSession<W>, now_ms: i64) -> i32 {
+        let BorrowedFetchSession { id, session, number } = loan;
         let Some(cached) = self.sessions.get_mut(&id).filter(|cached| cached.is_lent_as(number)) else { return 0 };
         let partitions = session.len();
         let bytes = session.bytes();
@@ -157,7 +157,7 @@ impl<W: Default> FetchSessionCache<W> {
     }
 
     /// Closes a lent session whose client has disconnected. The client will start again with a full request.
-    pub fn abandon(&mut self, loan: &SessionLoan<W>) {
+    pub fn abandon(&mut self, loan: &BorrowedFetchSession<W>) {
         if self.sessions.get(&loan.id).is_some_and(|cached| cached.is_lent_as(loan.number)) {
             self.close(loan.id);
         }

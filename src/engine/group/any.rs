@@ -1,6 +1,6 @@
 //! A group of any type, for the code that need not know which.
 
-use super::consumer::{ConsumerGroup, ConsumerPolicy};
+use super::consumer::{ConsumerGroup, ConsumerGroupPolicy};
 use super::offsets::claims_nothing;
 use super::share::{SHARE, ShareGroup};
 use super::streams::{STREAMS, StreamsGroup};
@@ -177,7 +177,7 @@ impl AnyGroup {
         GroupListing { state: self.state_name(), protocol_type, group_type: self.group_type() }
     }
 
-    pub fn describe(&self, catalog: &Catalog, policy: ConsumerPolicy) -> GroupDescription {
+    pub fn describe(&self, catalog: &Catalog, policy: ConsumerGroupPolicy) -> GroupDescription {
         match self {
             Self::Classic(group) => group.describe(),
             Self::Consumer(group) => group.describe_as_classic(catalog, policy),

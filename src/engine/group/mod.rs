@@ -58,7 +58,7 @@ pub use messages::{
 pub(crate) use offsets::CommitKind;
 pub use offsets::{GroupSubscription, OffsetAge, commit_to_unknown};
 pub use roster::ClassicMember;
-pub use row::{GroupRow, RowState};
+pub use row::{GroupRow, StoredGroupState};
 pub use settings::{
     ConfigBound, GroupOverrides, GroupSettings, GroupTuning, OffsetReset, StreamsSettings, StreamsTuning,
 };
@@ -191,7 +191,8 @@ impl ClassicGroup {
     /// Creates an empty group without a protocol type. A "simple" group, which only stores offsets, stays like this
     /// (O-652). The caller must store its row.
     pub fn new(now: Now) -> Self {
-        let row = GroupRow { generation: 0, protocol_type: None, state: RowState::Empty { since_ms: now.wall_ms } };
+        let row =
+            GroupRow { generation: 0, protocol_type: None, state: StoredGroupState::Empty { since_ms: now.wall_ms } };
         Self {
             generation: 0,
             rebalances: [None; 3],
@@ -247,7 +248,7 @@ impl ClassicGroup {
         let row = GroupRow {
             generation: self.generation.saturating_add(1),
             protocol_type: self.protocol_type.clone(),
-            state: RowState::Empty { since_ms: now.wall_ms },
+            state: StoredGroupState::Empty { since_ms: now.wall_ms },
         };
         Self::restored(row, now)
     }
@@ -263,8 +264,8 @@ impl ClassicGroup {
             ..Self::new(now)
         };
         match &row.state {
-            RowState::Empty { since_ms } => group.state = State::Empty { since_ms: *since_ms },
-            RowState::Stable { leader, protocol, members } => {
+            StoredGroupState::Empty { since_ms } => group.state = State::Empty { since_ms: *since_ms },
+            StoredGroupState::Stable { leader, protocol, members } => {
                 *group.roster = Roster::of(members);
                 group.row_bytes = group.roster.bytes();
                 let elected = Elected { leader: leader.clone(), protocol: Arc::clone(protocol) };
@@ -343,8 +344,8 @@ impl GroupStep {
         let group = &mut self.next;
         let state = match &group.state {
             State::Preparing(_) | State::Completing(_) => return,
-            State::Empty { since_ms } => RowState::Empty { since_ms: *since_ms },
-            State::Stable(stable) => RowState::Stable {
+            State::Empty { since_ms } => StoredGroupState::Empty { since_ms: *since_ms },
+            State::Stable(stable) => StoredGroupState::Stable {
                 leader: stable.elected.leader.clone(),
                 protocol: Arc::clone(&stable.elected.protocol),
                 members: group.roster.shared(),

@@ -14,7 +14,7 @@ pub enum ResetTo {
 
 /// How a reset moves a group in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct PlannedMove {
+pub struct PlannedOffsetReset {
     /// Where the group's lag begins: at its committed offset, or at the log start if that is higher or there is none.
     pub from: Offset,
     pub to: Offset,
@@ -22,7 +22,7 @@ pub struct PlannedMove {
 
 impl ResetTo {
     /// `log` reaches from the log start to the high watermark. The new offset is within it, or at its end.
-    pub fn plan(self, committed: Option<Offset>, log: Range<Offset>) -> PlannedMove {
+    pub fn plan(self, committed: Option<Offset>, log: Range<Offset>) -> PlannedOffsetReset {
         let shown = committed.unwrap_or(log.start);
         let wanted = match self {
             Self::Earliest => log.start,
@@ -30,7 +30,7 @@ impl ResetTo {
             Self::Offset(offset) => offset,
             Self::Shift(by) => shown.saturating_add(by),
         };
-        PlannedMove { from: shown.max(log.start), to: wanted.min(log.end).max(log.start) }
+        PlannedOffsetReset { from: shown.max(log.start), to: wanted.min(log.end).max(log.start) }
     }
 }
 
@@ -58,7 +58,11 @@ mod tests {
             (Earliest, Some(40), 40, 10),
             (Offset(31), Some(15), 15, 30),
         ] {
-            assert_eq!(target.plan(committed, 10..30), PlannedMove { from, to }, "{target:?} from {committed:?}");
+            assert_eq!(
+                target.plan(committed, 10..30),
+                PlannedOffsetReset { from, to },
+                "{target:?} from {committed:?}"
+            );
         }
     }
 }

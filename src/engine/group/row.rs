@@ -29,12 +29,12 @@ pub struct GroupRow {
     pub generation: i32,
     /// `None` for a simple group.
     pub protocol_type: Option<Arc<str>>,
-    pub state: RowState,
+    pub state: StoredGroupState,
 }
 
 /// The two states a group can be found in after a restart (G-482).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum RowState {
+pub enum StoredGroupState {
     /// The group has had no members since this wall-clock time.
     Empty {
         since_ms: i64,
@@ -51,10 +51,10 @@ impl GroupRow {
         let mut out = RowWriter::versioned(VERSION);
         out.i32(self.generation).optional_text(self.protocol_type.as_deref());
         match &self.state {
-            RowState::Empty { since_ms } => {
+            StoredGroupState::Empty { since_ms } => {
                 out.u8(0).i64(*since_ms);
             }
-            RowState::Stable { leader, protocol, members } => {
+            StoredGroupState::Stable { leader, protocol, members } => {
                 out.u8(1).text(leader.as_str()).text(protocol).count(members.len());
                 for member in members.values() {
                     put_member(&mut out, member);
@@ -70,7 +70,7 @@ impl GroupRow {
         let generation = reader.i32()?;
         let protocol_type = reader.optional_text()?.map(Arc::from);
         let state = match reader.u8()? {
-            0 => RowState::Empty { since_ms: reader.i64()? },
+            0 => StoredGroupState::Empty { since_ms: reader.i64()? },
             1 => stable(&mut reader)?,
             _ => return None,
         };
@@ -92,7 +92,7 @@ pub(super) fn put_protocols(out: &mut RowWriter, protocols: &[(String, Bytes)]) 
     }
 }
 
-fn stable(reader: &mut RowReader<'_>) -> Option<RowState> {
+fn stable(reader: &mut RowReader<'_>) -> Option<StoredGroupState> {
     let leader = MemberId::from(reader.text()?);
     let protocol = Arc::from(reader.text()?);
     let mut members = Members::new();
@@ -101,7 +101,7 @@ fn stable(reader: &mut RowReader<'_>) -> Option<RowState> {
         members.insert(member.id.clone(), Arc::new(member));
     }
     // A row whose leader is not a member is damaged. Such a group could never sync.
-    members.contains_key(&leader).then(|| RowState::Stable { leader, protocol, members: Arc::new(members) })
+    members.contains_key(&leader).then(|| StoredGroupState::Stable { leader, protocol, members: Arc::new(members) })
 }
 
 fn member(reader: &mut RowReader<'_>) -> Option<ClassicMember> {

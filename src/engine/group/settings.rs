@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
 use super::GroupConfig;
-use super::share::letters::{COPY_CONFIG, LetterConfig, TOPIC_CONFIG};
+use super::share::letters::{COPY_CONFIG, DeadLetterConfig, TOPIC_CONFIG};
 use super::streams::ASSIGNOR;
 use crate::catalog::{
     AlterOp, CatalogError, ConfigAlteration, ConfigEntry, ConfigSource, ConfigSynonym, ConfigType, ConfigValue,
@@ -309,9 +309,12 @@ impl GroupOverrides {
     }
 
     /// Returns `None` if the group names no dead-letter topic.
-    pub fn dead_letters(&self) -> Option<LetterConfig> {
+    pub fn dead_letters(&self) -> Option<DeadLetterConfig> {
         let topic = self.0.get(TOPIC_CONFIG).filter(|name| !name.is_empty())?.clone();
-        Some(LetterConfig { topic, copies: self.0.get(COPY_CONFIG).is_some_and(|it| it.eq_ignore_ascii_case("true")) })
+        Some(DeadLetterConfig {
+            topic,
+            copies: self.0.get(COPY_CONFIG).is_some_and(|it| it.eq_ignore_ascii_case("true")),
+        })
     }
 
     /// Applies all changes or none.

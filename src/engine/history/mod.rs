@@ -19,7 +19,7 @@ use crate::log::epochs::topic_id_text;
 use crate::txn::end::EndCause;
 use crate::{Epoch, Offset, Outcome, Producer, SortedMap, TopicId};
 pub use fencings::{FenceCause, FencingRecord};
-pub use moves::{MoveCause, MoveRecord, OffsetMove};
+pub use moves::{OffsetMove, OffsetMoveCause, OffsetMoveRecord};
 
 pub const TOPIC: &str = "__transactions";
 /// The client id of a reader that fetches entries' ranges uncommitted, and passes on no aborted record.
@@ -143,7 +143,7 @@ struct GapRecord {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HistoryRecord {
     Entry(Box<HistoryEntry>),
-    Moved(Box<MoveRecord>),
+    Moved(Box<OffsetMoveRecord>),
     Fenced(Box<FencingRecord>),
     Gap(GapReason),
 }
@@ -278,7 +278,7 @@ impl GapReason {
 /// Records that are stored with their decisions, and wait to be written to the topic. The entries of one commit share a row,
 /// because a row costs the store more than an entry's bytes do. A gap has its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WaitingRow {
+pub struct UnwrittenHistoryRow {
     /// Its place in the sequence that orders decisions, and its key.
     pub order: u64,
     pub incarnation: i32,
@@ -287,7 +287,7 @@ pub struct WaitingRow {
     pub json: Box<[u8]>,
 }
 
-impl WaitingRow {
+impl UnwrittenHistoryRow {
     /// The beginning of its records' keys. Orders alone repeat after a time without a history.
     pub fn key_prefix(&self) -> String {
         format!("{}-{}-", self.incarnation, self.order)
@@ -299,12 +299,12 @@ impl WaitingRow {
 }
 
 /// Returns `None` if the records are too large for one batch. Every Kafka client can read gzip.
-pub fn batch_of(waiting: &[Arc<WaitingRow>]) -> Option<Bytes> {
+pub fn batch_of(waiting: &[Arc<UnwrittenHistoryRow>]) -> Option<Bytes> {
     let mut records = Vec::new();
     for row in waiting {
         let prefix = row.key_prefix();
         for (index, line) in row.json.split(|byte| *byte == b'\n').enumerate() {
-            records.push(build::RecordToWrite {
+            records.push(build::UnencodedRecord {
                 key: Some(format!("{prefix}{index}").into_bytes()),
                 value: Some(line.to_vec()),
                 headers: Vec::new(),
@@ -312,7 +312,7 @@ pub fn batch_of(waiting: &[Arc<WaitingRow>]) -> Option<Bytes> {
             });
         }
     }
-    let plain = build::BatchToWrite { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records }.encode()?;
+    let plain = build::UnencodedBatch { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records }.encode()?;
     if plain.len() < COMPRESSED_FROM_BYTES {
         return Some(plain);
     }

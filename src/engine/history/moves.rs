@@ -7,8 +7,8 @@ use crate::{Offset, SortedMap};
 
 /// The record of offsets that have moved outside a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MoveRecord {
-    pub moved: MoveCause,
+pub struct OffsetMoveRecord {
+    pub moved: OffsetMoveCause,
     pub group: String,
     pub at_unix_ms: i64,
     /// Who asked for it, if that is known.
@@ -21,7 +21,7 @@ pub struct MoveRecord {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum MoveCause {
+pub enum OffsetMoveCause {
     /// Nothing has moved. These are the offsets that the group has before its first transaction on record.
     Start,
     /// A consumer's plain commit. If a member has sent it, those that follow have no record while they all go forward.
@@ -34,7 +34,7 @@ pub enum MoveCause {
     Abort,
 }
 
-impl MoveCause {
+impl OffsetMoveCause {
     pub fn name(self) -> &'static str {
         match self {
             Self::Start => "start",
@@ -85,7 +85,7 @@ impl HistoryEntry {
     }
 }
 
-impl MoveRecord {
+impl OffsetMoveRecord {
     pub fn moves(&self) -> Vec<OffsetMove<'_>> {
         moves_in(&self.group, &self.offsets).collect()
     }

@@ -1,6 +1,6 @@
 //! What a restore knows about the records that it has lost, and how wide a log's gap must therefore be (T-753).
 
-use super::restore_gaps::{GapKind, MAX_GAP_OFFSETS, RestoreGaps};
+use super::restore_gaps::{MAX_GAP_OFFSETS, RestoreGapKind, RestoreGaps};
 use super::segments::partition_dir;
 use crate::catalog::Topic;
 use crate::fields::{RowReader, RowWriter};
@@ -18,14 +18,14 @@ const CHANGELOG_SUFFIX: &str = "-changelog";
 
 /// Where a log ended before the restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LostEnd {
+pub enum EndBeforeRestore {
     /// No reader has been beyond this offset.
     Certain(Offset),
     /// The log was seen to reach this offset, and may have gone on.
     AtLeast(Offset),
 }
 
-impl LostEnd {
+impl EndBeforeRestore {
     pub const NOTHING_LOST: Self = Self::Certain(0);
     pub const UNKNOWN: Self = Self::AtLeast(0);
 
@@ -66,7 +66,7 @@ pub enum RestoreGapSize {
 
 /// A restore stores this beside its mark, and the next startup makes the gaps from it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LossNote {
+pub struct RestoreLossNote {
     /// The time at which it was written. Each gap names its note, so that an interrupted startup makes no second one.
     pub number: i64,
     /// Writes from this time on may be lost. If the restore does not know it, startup takes the time of the last write.
@@ -77,12 +77,12 @@ pub struct LossNote {
     /// The topics that the operator has named as changelogs.
     pub changelogs: SortedSet<String>,
     /// By the name of the partition's directory.
-    pub ends: SortedMap<String, LostEnd>,
+    pub ends: SortedMap<String, EndBeforeRestore>,
     /// The end of every partition that is not in `ends`.
-    pub other_ends: LostEnd,
+    pub other_ends: EndBeforeRestore,
 }
 
-impl LossNote {
+impl RestoreLossNote {
     /// Returns the note of a restore that can see nothing of what it has lost.
     pub fn unknown(now_wall_ms: i64) -> Self {
         Self {
@@ -92,11 +92,11 @@ impl LossNote {
             size: RestoreGapSize::Automatic,
             changelogs: SortedSet::new(),
             ends: SortedMap::new(),
-            other_ends: LostEnd::UNKNOWN,
+            other_ends: EndBeforeRestore::UNKNOWN,
         }
     }
 
-    pub fn end_of(&self, dir: &str) -> LostEnd {
+    pub fn end_of(&self, dir: &str) -> EndBeforeRestore {
         self.ends.get(dir).copied().unwrap_or(self.other_ends)
     }
 
@@ -110,14 +110,14 @@ impl LossNote {
                 let dir = partition_dir(topic.name.as_str(), index);
                 let seen = self.end_of(&dir).offset();
                 if kept.get(&topic.id).is_none_or(|count| index >= *count) {
-                    ends.insert(dir, LostEnd::AtLeast(seen));
+                    ends.insert(dir, EndBeforeRestore::AtLeast(seen));
                 } else if seen > 0 {
-                    ends.insert(dir, LostEnd::Certain(seen));
+                    ends.insert(dir, EndBeforeRestore::Certain(seen));
                 }
             }
         }
         self.ends = ends;
-        self.other_ends = LostEnd::NOTHING_LOST;
+        self.other_ends = EndBeforeRestore::NOTHING_LOST;
     }
 
     /// Adds the loss of an earlier restore whose gaps no broker has made. The ends are not certain then.
@@ -134,22 +134,24 @@ impl LossNote {
 
     /// Notes that the log in `dir` was seen to reach `end`.
     pub fn raise_end(&mut self, dir: String, end: Offset) {
-        let seen = self.end_of(&dir).and(LostEnd::AtLeast(end));
+        let seen = self.end_of(&dir).and(EndBeforeRestore::AtLeast(end));
         self.ends.insert(dir, seen);
     }
 
     pub fn certainty(&self) -> EndCertainty {
         match self.other_ends {
-            LostEnd::AtLeast(_) => EndCertainty::Estimated,
-            LostEnd::Certain(_) if self.ends.values().all(|end| matches!(end, LostEnd::Certain(_))) => {
+            EndBeforeRestore::AtLeast(_) => EndCertainty::Estimated,
+            EndBeforeRestore::Certain(_)
+                if self.ends.values().all(|end| matches!(end, EndBeforeRestore::Certain(_))) =>
+            {
                 EndCertainty::Certain
             }
-            LostEnd::Certain(_) => EndCertainty::Partial,
+            EndBeforeRestore::Certain(_) => EndCertainty::Partial,
         }
     }
 
     pub fn has_lost_nothing(&self) -> bool {
-        self.ends.is_empty() && self.other_ends == LostEnd::NOTHING_LOST
+        self.ends.is_empty() && self.other_ends == EndBeforeRestore::NOTHING_LOST
     }
 
     pub fn encode(&self) -> Vec<u8> {
@@ -198,12 +200,16 @@ impl LossNote {
     }
 }
 
-fn write_end(out: &mut RowWriter, end: LostEnd) {
-    out.u8(matches!(end, LostEnd::Certain(_)).into()).i64(end.offset());
+fn write_end(out: &mut RowWriter, end: EndBeforeRestore) {
+    out.u8(matches!(end, EndBeforeRestore::Certain(_)).into()).i64(end.offset());
 }
 
-fn read_end(reader: &mut RowReader<'_>) -> Option<LostEnd> {
-    Some(if reader.u8()? == 1 { LostEnd::Certain(reader.i64()?) } else { LostEnd::AtLeast(reader.i64()?) })
+fn read_end(reader: &mut RowReader<'_>) -> Option<EndBeforeRestore> {
+    Some(if reader.u8()? == 1 {
+        EndBeforeRestore::Certain(reader.i64()?)
+    } else {
+        EndBeforeRestore::AtLeast(reader.i64()?)
+    })
 }
 
 /// How much speaks for a topic being the changelog of an exactly-once store.
@@ -219,7 +225,7 @@ enum Changelog {
 
 /// What a restored log ends with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LastBatch {
+pub enum LastBatchKind {
     None,
     Plain,
     /// A log with an open transaction counts as this too, because its marker is still to come.
@@ -234,13 +240,13 @@ pub struct LogLoss {
     changelog: Changelog,
     pub since_wall_ms: i64,
     size: RestoreGapSize,
-    end: LostEnd,
+    end: EndBeforeRestore,
 }
 
 /// A partition as the notes name it.
 #[derive(Debug, Clone, Copy)]
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
-pub struct NotedPartition<'a> {
+pub struct LossNotePartition<'a> {
     pub id: PartitionId,
     pub dir: &'a str,
     pub topic: &'a str,
@@ -252,8 +258,8 @@ pub struct NotedPartition<'a> {
     pub applications: &'a SortedSet<String>,
 }
 
-impl NotedPartition<'_> {
-    fn changelog(&self, notes: &[LossNote]) -> Changelog {
+impl LossNotePartition<'_> {
+    fn changelog(&self, notes: &[RestoreLossNote]) -> Changelog {
         if notes.iter().any(|note| note.changelogs.contains(self.topic)) {
             return Changelog::Certain;
         }
@@ -287,14 +293,14 @@ pub fn streams_application(transactional_id: &str) -> Option<&str> {
 
 impl LogLoss {
     /// Returns what each note says about a partition, oldest first. It is empty if the partition needs no gap.
-    pub fn of(notes: &[LossNote], part: NotedPartition<'_>) -> Vec<Self> {
+    pub fn of(notes: &[RestoreLossNote], part: LossNotePartition<'_>) -> Vec<Self> {
         let changelog = part.changelog(notes);
         let mut losses = Vec::new();
         for note in notes.iter().filter(|note| note.parts_end.is_none_or(|end| part.id.0 < end)) {
             let end = note.end_of(part.dir);
             if note.size == RestoreGapSize::NoGap {
                 losses.clear();
-            } else if end != LostEnd::NOTHING_LOST || note.size != RestoreGapSize::Automatic {
+            } else if end != EndBeforeRestore::NOTHING_LOST || note.size != RestoreGapSize::Automatic {
                 let since_wall_ms = note.since_wall_ms.unwrap_or(0);
                 losses.push(Self { note: note.number, changelog, since_wall_ms, size: note.size, end });
             }
@@ -313,14 +319,14 @@ impl LogLoss {
     }
 
     /// An exactly-once store needs the refusal even if its changelog is empty, while a marker stalls a table of Faust.
-    pub fn kind(&self, last: LastBatch) -> GapKind {
+    pub fn kind(&self, last: LastBatchKind) -> RestoreGapKind {
         match (self.changelog, last) {
             (Changelog::Certain, _)
-            | (Changelog::OfStreams, LastBatch::None | LastBatch::Transactional)
-            | (Changelog::ByName, LastBatch::Transactional) => GapKind::Refusing,
-            (Changelog::No, LastBatch::Transactional) => GapKind::Open,
-            (Changelog::OfStreams, LastBatch::Plain)
-            | (Changelog::ByName | Changelog::No, LastBatch::None | LastBatch::Plain) => GapKind::Hidden,
+            | (Changelog::OfStreams, LastBatchKind::None | LastBatchKind::Transactional)
+            | (Changelog::ByName, LastBatchKind::Transactional) => RestoreGapKind::Refusing,
+            (Changelog::No, LastBatchKind::Transactional) => RestoreGapKind::Open,
+            (Changelog::OfStreams, LastBatchKind::Plain)
+            | (Changelog::ByName | Changelog::No, LastBatchKind::None | LastBatchKind::Plain) => RestoreGapKind::Hidden,
         }
     }
 
@@ -331,7 +337,7 @@ impl LogLoss {
     /// the first one's gap and the records that have followed it.
     pub fn marker<E>(
         &self,
-        kind: GapKind,
+        kind: RestoreGapKind,
         end: Offset,
         now_wall_ms: i64,
         peak_rate: &dyn Fn() -> Result<i64, E>,
@@ -339,12 +345,14 @@ impl LogLoss {
         let offsets = match (self.size, self.end) {
             (RestoreGapSize::NoGap, _) => return Ok(None),
             (RestoreGapSize::Offsets(offsets), _) => offsets,
-            (RestoreGapSize::Automatic, LostEnd::Certain(lost_end)) if lost_end <= end => return Ok(None),
-            (RestoreGapSize::Automatic, LostEnd::Certain(_)) => 0,
-            (RestoreGapSize::Automatic, LostEnd::AtLeast(_)) => {
+            (RestoreGapSize::Automatic, EndBeforeRestore::Certain(lost_end)) if lost_end <= end => return Ok(None),
+            (RestoreGapSize::Automatic, EndBeforeRestore::Certain(_)) => 0,
+            (RestoreGapSize::Automatic, EndBeforeRestore::AtLeast(_)) => {
                 let rate = match kind {
-                    GapKind::Open | GapKind::Hidden => peak_rate()?.saturating_mul(RATE_FACTOR).saturating_add(1),
-                    GapKind::Refusing => ANY_RATE,
+                    RestoreGapKind::Open | RestoreGapKind::Hidden => {
+                        peak_rate()?.saturating_mul(RATE_FACTOR).saturating_add(1)
+                    }
+                    RestoreGapKind::Refusing => ANY_RATE,
                 };
                 let lost_ms = now_wall_ms.saturating_sub(self.since_wall_ms).max(0);
                 // One second more covers a burst that is faster than a whole second's rate.

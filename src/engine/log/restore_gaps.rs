@@ -13,7 +13,7 @@ pub const MAX_GAP_OFFSETS: Offset = 1 << 50;
 
 /// What a Fetch inside a gap gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum GapKind {
+pub enum RestoreGapKind {
     /// It gets the marker. A refusal would reset or fail readers that have lost nothing, such as Spark's.
     Open,
     /// It is refused, so that Kafka Streams rebuilds the store that has the lost records.
@@ -29,17 +29,17 @@ pub struct RestoreGap {
     pub start: Offset,
     /// The offset of the marker, which ends the gap.
     pub marker: Offset,
-    /// The [number](super::loss::LossNote::number) of the restore's note.
+    /// The [number](super::loss::RestoreLossNote::number) of the restore's note.
     pub note: i64,
-    pub kind: GapKind,
+    pub kind: RestoreGapKind,
 }
 
 impl RestoreGap {
     /// The first offset after the gap that a reader gets.
     fn end(&self) -> Offset {
         match self.kind {
-            GapKind::Open | GapKind::Refusing => self.marker,
-            GapKind::Hidden => self.marker.saturating_add(1),
+            RestoreGapKind::Open | RestoreGapKind::Refusing => self.marker,
+            RestoreGapKind::Hidden => self.marker.saturating_add(1),
         }
     }
 }
@@ -77,7 +77,7 @@ impl RestoreGaps {
     /// Moves an end back over the hidden gaps that lead up to it, because no batch would take a reader there (T-756).
     pub fn visible_end(&self, mut end: Offset, log_start: Offset) -> Offset {
         for gap in self.0.iter().rev() {
-            if gap.kind == GapKind::Hidden && end <= gap.end() {
+            if gap.kind == RestoreGapKind::Hidden && end <= gap.end() {
                 end = end.min(gap.start.max(log_start));
             }
         }
@@ -87,7 +87,8 @@ impl RestoreGaps {
     /// Whether a reader at this position has state from records that the restore has taken back (T-754). A reader of
     /// this log never gets there. The log start is never refused, because a refused reader begins again there.
     pub fn refuses(&self, position: Offset, log_start: Offset) -> bool {
-        let holds = |gap: &RestoreGap| gap.kind == GapKind::Refusing && gap.start < position && position < gap.marker;
+        let holds =
+            |gap: &RestoreGap| gap.kind == RestoreGapKind::Refusing && gap.start < position && position < gap.marker;
         position != log_start && self.0.iter().any(holds)
     }
 
@@ -151,9 +152,9 @@ mod tests {
     fn gaps() -> RestoreGaps {
         let gap = |start, marker, kind| RestoreGap { start, marker, note: 0, kind };
         RestoreGaps::of(vec![
-            gap(200, 300, GapKind::Refusing),
-            gap(10, 100, GapKind::Open),
-            gap(301, 400, GapKind::Open),
+            gap(200, 300, RestoreGapKind::Refusing),
+            gap(10, 100, RestoreGapKind::Open),
+            gap(301, 400, RestoreGapKind::Open),
         ])
     }
 
@@ -167,7 +168,7 @@ mod tests {
 
     #[test]
     fn hidden_gaps_give_no_marker_and_do_not_end_a_log() {
-        let hidden = |start, marker| RestoreGap { start, marker, note: 0, kind: GapKind::Hidden };
+        let hidden = |start, marker| RestoreGap { start, marker, note: 0, kind: RestoreGapKind::Hidden };
         let all = RestoreGaps::of([gaps().all(), &[hidden(401, 500), hidden(501, 600), hidden(610, 700)]].concat());
         assert_eq!([400, 401, 600].map(|from| all.stretch_from(from)), [400..401, 601..610, 601..610]);
         for (end, log_start, visible) in [

@@ -8,8 +8,8 @@ use super::PartitionState;
 use super::open::AbortedTxn;
 use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
 use crate::sorted::MapEntry;
-use crate::txn::late::CarrierConnection;
-use crate::txn::lost::TxnRecords;
+use crate::txn::late::LastConnection;
+use crate::txn::lost::TxnRecordRange;
 use crate::{Epoch, Now, Offset, Outcome, Producer, Refusal, SortedMap, TransactionalId};
 
 /// Allows a producer to write one transaction to this partition. The coordinator sends it before it responds to
@@ -24,7 +24,7 @@ pub struct WriteGrant {
     /// When the transaction began at the coordinator. A restart does not change it.
     pub started_wall_ms: i64,
     /// Decides which connections may have given their batches up.
-    pub carrier: CarrierConnection,
+    pub carrier: LastConnection,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -172,15 +172,15 @@ impl PartitionState {
 
     /// Returns where the records of the producer's open transaction are. Only those below `end` count, because memory
     /// has the batches of a failed write until the log is read again.
-    pub fn open_records(&self, producer_id: i64, end: Offset) -> TxnRecords {
+    pub fn open_records(&self, producer_id: i64, end: Offset) -> TxnRecordRange {
         let Some(ProducerEntry { open: Some(first), recent, .. }) = self.producers.get(&producer_id) else {
-            return TxnRecords::None;
+            return TxnRecordRange::None;
         };
         if *first >= end {
-            return TxnRecords::None;
+            return TxnRecordRange::None;
         }
-        let between = |batch: &RetainedBatch| TxnRecords::Between { first: *first, last: batch.last_offset };
-        recent.iter().find(|batch| batch.last_offset < end).map_or(TxnRecords::Unknown, between)
+        let between = |batch: &RetainedBatch| TxnRecordRange::Between { first: *first, last: batch.last_offset };
+        recent.iter().find(|batch| batch.last_offset < end).map_or(TxnRecordRange::Unknown, between)
     }
 
     /// Reopens the grant after the decision could not be stored.

@@ -13,7 +13,7 @@ mod snapshot;
 
 pub use markers::{AdminMarker, AppendedMarker, MarkerRequest, MarkerStep, WriteGrant};
 pub use open::{AbortedTxn, OpenTransaction};
-pub use produce::{AdmittedBatch, NotAdmitted};
+pub use produce::{AdmittedBatch, BatchRefusal};
 pub use producers::{RETAINED_BATCHES, TxnProtocol};
 pub use retries::{PendingRetries, RetryCause};
 pub use snapshot::{EMPTY_SNAPSHOT_BYTES, InvalidSnapshot};

@@ -31,7 +31,7 @@ use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
 use super::retries::{PendingRetries, RetryCause};
 use crate::batch::{BatchHeader, add_sequence};
 use crate::known_bugs::{Bug, is_in};
-use crate::txn::late::{BatchCarrier, RequestOrigin};
+use crate::txn::late::{ProduceConnections, RequestOrigin};
 use crate::{Epoch, Now, Offset, Producer, Refusal, TransactionalId};
 
 /// A batch that may be acknowledged.
@@ -51,7 +51,7 @@ pub enum AdmittedBatch {
 
 /// Why a batch was not accepted. No stored state has changed (T-359, X-95).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NotAdmitted {
+pub enum BatchRefusal {
     Refused(Refusal),
     /// There is no grant for this epoch. The caller asks the coordinator, which sends a grant or the error (T-373).
     Unverified,
@@ -60,7 +60,7 @@ pub enum NotAdmitted {
     Deciding,
 }
 
-impl From<Refusal> for NotAdmitted {
+impl From<Refusal> for BatchRefusal {
     fn from(refusal: Refusal) -> Self {
         Self::Refused(refusal)
     }
@@ -77,7 +77,7 @@ impl PartitionState {
         txn: Option<&TransactionalId>,
         protocol: TxnProtocol,
         now: Now,
-    ) -> Result<AdmittedBatch, NotAdmitted> {
+    ) -> Result<AdmittedBatch, BatchRefusal> {
         match self.check_batch(header, txn, protocol, now) {
             Ok(Some(batch)) => Ok(AdmittedBatch::Duplicate {
                 base_offset: batch.base_offset(),
@@ -90,13 +90,13 @@ impl PartitionState {
                 self.pending_retries.remove(header.producer_id);
                 Ok(AdmittedBatch::Append { base_offset })
             }
-            Err(NotAdmitted::Refused(Refusal::OutOfOrderSequence))
+            Err(BatchRefusal::Refused(Refusal::OutOfOrderSequence))
                 if self.pending_retries.follows_storage_error(header, now) =>
             {
                 Err(Refusal::KafkaStorageError.into())
             }
             Err(error) => {
-                if matches!(error, NotAdmitted::Unverified | NotAdmitted::Deciding) {
+                if matches!(error, BatchRefusal::Unverified | BatchRefusal::Deciding) {
                     self.pending_retries.record(header, RetryCause::Other, now);
                 }
                 Err(error)
@@ -111,7 +111,7 @@ impl PartitionState {
         txn: Option<&TransactionalId>,
         protocol: TxnProtocol,
         now: Now,
-    ) -> Result<Option<RetainedBatch>, NotAdmitted> {
+    ) -> Result<Option<RetainedBatch>, BatchRefusal> {
         let Some(producer) = header.producer() else { return Ok(None) };
         let entry = self.producers.get(&producer.id);
         check_epoch(entry, producer.epoch)?;
@@ -140,12 +140,12 @@ impl PartitionState {
         header: &BatchHeader,
         producer: Producer,
         txn: Option<&TransactionalId>,
-    ) -> Result<Option<GrantState>, NotAdmitted> {
+    ) -> Result<Option<GrantState>, BatchRefusal> {
         if !header.is_transactional() {
             return Ok(None);
         }
         let Some(GrantEntry { grant, state }) = self.grants.get(producer.id) else {
-            return Err(NotAdmitted::Unverified);
+            return Err(BatchRefusal::Unverified);
         };
         if producer.epoch < grant.producer.epoch {
             return Err(Refusal::InvalidProducerEpoch.into());
@@ -154,7 +154,7 @@ impl PartitionState {
             return Err(Refusal::InvalidProducerIdMapping.into());
         }
         if producer.epoch > grant.producer.epoch {
-            return Err(NotAdmitted::Unverified);
+            return Err(BatchRefusal::Unverified);
         }
         Ok(Some(*state))
     }
@@ -164,7 +164,7 @@ impl PartitionState {
     ///
     /// # Errors
     /// `InvalidTxnState`, if a non-transactional batch uses a producer id that has a grant or a marker here.
-    pub fn check_ownership(&self, header: &BatchHeader) -> Result<(), NotAdmitted> {
+    pub fn check_ownership(&self, header: &BatchHeader) -> Result<(), BatchRefusal> {
         let Some(producer) = header.producer().filter(|_| !header.is_transactional()) else { return Ok(()) };
         let has_marker = self.producers.get(&producer.id).is_some_and(|entry| entry.coordinator_epoch >= 0);
         if has_marker || self.grants.get(producer.id).is_some() {
@@ -175,11 +175,11 @@ impl PartitionState {
 
     /// Refuses a transactional batch that may be late, or that shows that stored ones may have been (T-261). One without a
     /// grant is left to [`Self::admit`].
-    pub fn check_origin(&mut self, header: &BatchHeader, origin: RequestOrigin, now: Now) -> Result<(), NotAdmitted> {
+    pub fn check_origin(&mut self, header: &BatchHeader, origin: RequestOrigin, now: Now) -> Result<(), BatchRefusal> {
         let is_own = |known: &&GrantEntry| header.is_transactional() && header.producer() == Some(known.grant.producer);
         let Some(known) = self.grants.get(header.producer_id).filter(is_own) else { return Ok(()) };
         let entry = self.producers.get(&header.producer_id).filter(|entry| entry.epoch == header.producer_epoch);
-        let carrier = entry.map_or(BatchCarrier::NEW, |entry| entry.carrier);
+        let carrier = entry.map_or(ProduceConnections::NEW, |entry| entry.carrier);
         let checked = carrier.check(known.grant.carrier, origin);
         checked.inspect_err(|_| self.pending_retries.record(header, RetryCause::Other, now))?;
         match entry {
@@ -211,7 +211,7 @@ impl PartitionState {
 
     /// Refuses a new idempotent producer at the limit. No producer is evicted, because its retries would then be stored
     /// twice. Transactional producers pass, because `Broker::admit_producer` has applied the limit before their grant.
-    pub fn check_limit(&self, header: &BatchHeader, max_ids: usize) -> Result<(), NotAdmitted> {
+    pub fn check_limit(&self, header: &BatchHeader, max_ids: usize) -> Result<(), BatchRefusal> {
         let is_new = |producer: Producer| !self.producers.contains_key(&producer.id);
         if self.is_at_limit(max_ids) && !header.is_transactional() && header.producer().is_some_and(is_new) {
             return Err(Refusal::PolicyViolation.into());
@@ -275,14 +275,14 @@ fn check_writer(
     header: &BatchHeader,
     grant_state: Option<GrantState>,
     protocol: TxnProtocol,
-) -> Result<(), NotAdmitted> {
+) -> Result<(), BatchRefusal> {
     let open = entry.and_then(|entry| entry.open.map(|_| entry.epoch));
     match grant_state {
-        Some(GrantState::Sealed) => return Err(NotAdmitted::Deciding),
+        Some(GrantState::Sealed) => return Err(BatchRefusal::Deciding),
         // This is defensive, because a grant follows the previous transaction's markers. A batch must never join a
         // transaction of another epoch.
         Some(GrantState::Open) if open.is_some_and(|epoch| epoch != header.producer_epoch) => {
-            return Err(NotAdmitted::Deciding);
+            return Err(BatchRefusal::Deciding);
         }
         Some(GrantState::Open) | None => {}
     }

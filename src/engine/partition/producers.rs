@@ -1,7 +1,7 @@
 //! A partition's state for each producer: its epoch, its latest batches and its open transaction (T-350).
 
 use crate::batch::{BatchHeader, add_sequence};
-use crate::txn::late::BatchCarrier;
+use crate::txn::late::ProduceConnections;
 use crate::{Epoch, Now, Offset, SortedMap};
 
 /// The number of batches per producer that are kept to detect duplicates (T-350).
@@ -79,7 +79,7 @@ pub(super) struct ProducerEntry {
     /// The first offset of the open transaction.
     pub(super) open: Option<Offset>,
     /// Snapshots keep only whether it is doubted.
-    pub(super) carrier: BatchCarrier,
+    pub(super) carrier: ProduceConnections,
 }
 
 impl ProducerEntry {
@@ -90,7 +90,7 @@ impl ProducerEntry {
             coordinator_epoch: -1,
             arrived,
             open: None,
-            carrier: BatchCarrier::NEW,
+            carrier: ProduceConnections::NEW,
         }
     }
 
@@ -99,7 +99,7 @@ impl ProducerEntry {
         if self.epoch != epoch {
             self.epoch = epoch;
             self.recent.clear();
-            self.carrier = BatchCarrier::NEW;
+            self.carrier = ProduceConnections::NEW;
         }
     }
 

@@ -85,13 +85,13 @@ pub(super) fn now(ms: i64) -> Now {
     Now { mono_ms: ms, wall_ms: 1_700_000_000_000 + ms }
 }
 
-pub(super) fn answer(result: Result<AdmittedBatch, NotAdmitted>) -> Expected {
+pub(super) fn answer(result: Result<AdmittedBatch, BatchRefusal>) -> Expected {
     match result {
         Ok(AdmittedBatch::Append { base_offset }) => At(base_offset),
         Ok(AdmittedBatch::Duplicate { base_offset, .. }) => Repeat(base_offset),
-        Err(NotAdmitted::Refused(refusal)) => No(refusal),
-        Err(NotAdmitted::Unverified) => Unverified,
-        Err(NotAdmitted::Deciding) => Deciding,
+        Err(BatchRefusal::Refused(refusal)) => No(refusal),
+        Err(BatchRefusal::Unverified) => Unverified,
+        Err(BatchRefusal::Deciding) => Deciding,
     }
 }
 

@@ -47,7 +47,7 @@ impl TxnResolution {
 
 /// How to proceed with a valid EndTxn (T-253).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EndCheck {
+pub enum EndTxnCheck {
     /// The transaction is open. The caller seals its partitions and then decides.
     Decide,
     /// No transaction is open, but the producer commits or aborts to get a new epoch (T-258). The caller begins an empty one.
@@ -69,16 +69,16 @@ pub fn check_end(
     claimed: Producer,
     requested: Outcome,
     completing: bool,
-) -> Result<EndCheck, Refusal> {
+) -> Result<EndTxnCheck, Refusal> {
     txn.check_producer(claimed)?;
     match txn.state {
         TxnState::Empty => Err(Refusal::InvalidTxnState),
         TxnState::Ongoing(OngoingTxn { lacks_records: true, .. }) if requested == Outcome::Commit => {
             Err(Refusal::TransactionAbortable)
         }
-        TxnState::Ongoing(_) => Ok(EndCheck::Decide),
-        TxnState::Ended { outcome, .. } if completing => Ok(EndCheck::InProgress { same: outcome == requested }),
-        TxnState::Ended { outcome, .. } if outcome == requested => Ok(EndCheck::Repeated),
+        TxnState::Ongoing(_) => Ok(EndTxnCheck::Decide),
+        TxnState::Ended { outcome, .. } if completing => Ok(EndTxnCheck::InProgress { same: outcome == requested }),
+        TxnState::Ended { outcome, .. } if outcome == requested => Ok(EndTxnCheck::Repeated),
         TxnState::Ended { .. } => Err(Refusal::InvalidTxnState),
     }
 }
@@ -90,7 +90,7 @@ pub(crate) fn check_end_by_epoch(
     claimed: Producer,
     requested: Outcome,
     completing: bool,
-) -> Result<EndCheck, Refusal> {
+) -> Result<EndTxnCheck, Refusal> {
     match txn.state {
         // Clients take `InvalidTxnState` for a bug of theirs, while Kafka Streams recovers from being fenced (T-607f).
         TxnState::Ended { outcome: Outcome::Abort, .. }
@@ -102,7 +102,7 @@ pub(crate) fn check_end_by_epoch(
         TxnState::Ongoing(_) => check_end(txn, claimed, requested, completing),
         TxnState::Empty | TxnState::Ended { .. } => {
             txn.check_producer(claimed)?;
-            Ok(if completing { EndCheck::InProgress { same: false } } else { EndCheck::EndEmpty })
+            Ok(if completing { EndTxnCheck::InProgress { same: false } } else { EndTxnCheck::EndEmpty })
         }
     }
 }
@@ -114,7 +114,7 @@ fn is_previous(txn: &TxnMetadata, claimed: Producer) -> bool {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EndStep {
+pub struct EndTxnStep {
     /// The state to store.
     pub next: TxnMetadata,
     /// The producer id and epoch for the markers. Only a classic EndTxn keeps the epoch (T-404).
@@ -134,7 +134,7 @@ pub fn end(
     resolution: TxnResolution,
     fresh: i64,
     now: Now,
-) -> Result<EndStep, Refusal> {
+) -> Result<EndTxnStep, Refusal> {
     let TxnResolution { outcome, cause, protocol } = resolution;
     let was = txn.ongoing().filter(|ongoing| ongoing.number == number).ok_or(Refusal::InvalidTxnState)?.clone();
     let continues = protocol == TxnProtocol::EpochPerTransaction;
@@ -150,7 +150,7 @@ pub fn end(
         state: TxnState::Ended { outcome, started_wall_ms: was.started_wall_ms },
         ..txn.with(TxnState::Empty, now)
     };
-    Ok(EndStep { next, marker, was })
+    Ok(EndTxnStep { next, marker, was })
 }
 
 /// The longest backoff between two attempts to write a marker.

@@ -13,7 +13,7 @@ pub struct InitRequest {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum InitStep {
+pub enum InitProducerStep {
     /// The client owns the id once `next` is stored. `used_fresh` is set if it took the `fresh` producer id.
     Owned { next: TxnMetadata, used_fresh: bool },
     /// The previous producer's open transaction must first be aborted with a bumped epoch. The client gets
@@ -41,7 +41,12 @@ pub fn check_timeout(timeout_ms: i32, max_ms: i32) -> Result<(), Refusal> {
 /// # Errors
 /// `ProducerFenced` if `expected` is not the current producer. An open transaction is not aborted then (T-113, T-145
 /// R).
-pub fn init(txn: Option<&TxnMetadata>, request: InitRequest, fresh: i64, now: Now) -> Result<InitStep, Refusal> {
+pub fn init(
+    txn: Option<&TxnMetadata>,
+    request: InitRequest,
+    fresh: i64,
+    now: Now,
+) -> Result<InitProducerStep, Refusal> {
     let Some(txn) = txn else {
         return Ok(owned(Producer { id: fresh, epoch: 0 }, -1, -1, request, now));
     };
@@ -55,7 +60,7 @@ pub fn init(txn: Option<&TxnMetadata>, request: InitRequest, fresh: i64, now: No
         return Err(Refusal::ProducerFenced);
     }
     if txn.ongoing().is_some() {
-        return Ok(InitStep::AbortFirst);
+        return Ok(InitProducerStep::AbortFirst);
     }
     let repeated = request.expected.is_some_and(|pair| pair.epoch != epoch || rotated);
     if repeated {
@@ -65,7 +70,7 @@ pub fn init(txn: Option<&TxnMetadata>, request: InitRequest, fresh: i64, now: No
             updated_wall_ms: now.wall_ms,
             ..txn.clone()
         };
-        return Ok(InitStep::Owned { next, used_fresh: false });
+        return Ok(InitProducerStep::Owned { next, used_fresh: false });
     }
     let last_epoch = if request.expected.is_some() { epoch } else { -1 };
     if epoch >= LAST_EPOCH {
@@ -73,12 +78,12 @@ pub fn init(txn: Option<&TxnMetadata>, request: InitRequest, fresh: i64, now: No
     }
     let producer = Producer { id: txn.producer.id, epoch: epoch.saturating_add(1) };
     match owned(producer, last_epoch, txn.producer.id, request, now) {
-        InitStep::Owned { next, .. } => Ok(InitStep::Owned { next, used_fresh: false }),
-        InitStep::AbortFirst => Ok(InitStep::AbortFirst),
+        InitProducerStep::Owned { next, .. } => Ok(InitProducerStep::Owned { next, used_fresh: false }),
+        InitProducerStep::AbortFirst => Ok(InitProducerStep::AbortFirst),
     }
 }
 
-fn owned(producer: Producer, last_epoch: i16, previous: i64, request: InitRequest, now: Now) -> InitStep {
+fn owned(producer: Producer, last_epoch: i16, previous: i64, request: InitRequest, now: Now) -> InitProducerStep {
     let next = TxnMetadata {
         producer,
         last_epoch,
@@ -87,5 +92,5 @@ fn owned(producer: Producer, last_epoch: i16, previous: i64, request: InitReques
         state: TxnState::Empty,
         updated_wall_ms: now.wall_ms,
     };
-    InitStep::Owned { next, used_fresh: true }
+    InitProducerStep::Owned { next, used_fresh: true }
 }

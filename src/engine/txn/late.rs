@@ -6,14 +6,14 @@
 //! **Requests to the coordinator.** A request is executed if it comes over the connection that has last carried its kind
 //! for the producer, or over one that was alive after that. Any other gets [`Refusal::MayBeLate`] and does nothing. A connection is known
 //! to have been alive when it was opened, if its client has then waited for a response, and when a refusal was sent that
-//! its client has answered by repeating the request. [`CarrierConnections`] has the kinds, and the coordinator keeps them with the id.
+//! its client has answered by repeating the request. [`LastConnections`] has the kinds, and the coordinator keeps them with the id.
 //!
 //! **Writes** often have a connection of their own, which is older than the last abort. It is suspected only if the aborted
 //! transaction has lost its connection to the coordinator, or lacks offsets that it has announced.
 //!
 //! Otherwise the first batch after an abort looks the same whether it is late or not, so it is stored. If it was late, the
 //! producer's own batch follows over a newer connection and is refused, which fails the transaction. A partition keeps a
-//! [`BatchCarrier`] for each producer.
+//! [`ProduceConnections`] for each producer.
 //!
 //! No carrier is stored, because only connections to a cluster's follower outlive a run of the coordinator.
 
@@ -24,18 +24,18 @@ use crate::known_bugs::{Bug, is_in};
 use crate::{Outcome, Refusal, SortedMap};
 
 /// Orders events within one run of the coordinator. Each new connection and each refusal takes the next tick.
-pub type EventTick = u64;
+pub type ArrivalOrder = u64;
 
 /// When a connection was last alive, if nothing shows that.
-pub const UNKNOWN: EventTick = 0;
-pub const FIRST_TICK: EventTick = 1;
+pub const UNKNOWN: ArrivalOrder = 0;
+pub const FIRST_TICK: ArrivalOrder = 1;
 
 /// How many refused requests and batches a connection remembers, in 8 KiB.
 const MAX_REFUSED: usize = 512;
 
 /// What is known of how a client library sends a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ClientStyle {
+pub enum ClientRetryStyle {
     /// It may have several connections, and several requests under way on each. It repeats a refused request.
     Pipelined,
     /// It never gives up a batch without raising its epoch.
@@ -52,8 +52,8 @@ pub struct RequestArrival {
     /// The number of its connection. A connection that the broker has accepted later has a higher one.
     pub connection: u64,
     /// The lowest tick that is not taken yet.
-    pub tick: EventTick,
-    pub style: ClientStyle,
+    pub tick: ArrivalOrder,
+    pub style: ClientRetryStyle,
     pub is_produce: bool,
 }
 
@@ -62,22 +62,22 @@ pub struct RequestArrival {
 pub struct RequestOrigin {
     connection: u64,
     /// The last tick at which the connection was known to be alive.
-    alive: EventTick,
-    arrived: EventTick,
-    style: ClientStyle,
+    alive: ArrivalOrder,
+    arrived: ArrivalOrder,
+    style: ClientRetryStyle,
     is_repeat: bool,
 }
 
 /// The connection that has last carried a kind of request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CarrierConnection {
+pub struct LastConnection {
     /// One more than the connection's number, or 0 if there is none.
     rank: u64,
     /// Another connection must have been alive at this tick or later.
-    since: EventTick,
+    since: ArrivalOrder,
 }
 
-impl Default for CarrierConnection {
+impl Default for LastConnection {
     /// The carrier of a producer from before this run. What it has given up then is not known.
     fn default() -> Self {
         Self { rank: 0, since: FIRST_TICK }
@@ -90,7 +90,7 @@ impl RequestOrigin {
     }
 }
 
-impl CarrierConnection {
+impl LastConnection {
     /// The carrier of a new producer, which cannot have given up anything yet.
     const ANY: Self = Self { rank: 0, since: UNKNOWN };
 
@@ -99,7 +99,8 @@ impl CarrierConnection {
     }
 
     fn check(self, origin: RequestOrigin) -> Result<(), Refusal> {
-        let is_newest = origin.style == ClientStyle::Serial && origin.alive != UNKNOWN && origin.rank() > self.rank;
+        let is_newest =
+            origin.style == ClientRetryStyle::Serial && origin.alive != UNKNOWN && origin.rank() > self.rank;
         late_unless(origin.rank() == self.rank || origin.alive >= self.since || is_newest)
     }
 }
@@ -120,27 +121,27 @@ pub enum RequestKind {
 
 /// The carriers of one transactional id. Clients may use a connection of their own for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct CarrierConnections {
+pub struct LastConnections {
     /// Only an InitProducerId makes an earlier one late. Otherwise a busy zombie could keep its successor out for good.
-    init: CarrierConnection,
+    init: LastConnection,
     /// The carrier of AddPartitionsToTxn, AddOffsetsToTxn and EndTxn.
-    control: CarrierConnection,
+    control: LastConnection,
     /// The rank of the connection that has begun the open transaction, or 0 if that is not known.
     first_rank: u64,
-    offsets: CarrierConnection,
+    offsets: LastConnection,
     /// Offsets that were refused before this tick belong to a transaction that has ended.
-    offsets_ended: EventTick,
+    offsets_ended: ArrivalOrder,
     /// The last abort after a lost connection. A grant takes it to the partition.
-    pub batches: CarrierConnection,
+    pub batches: LastConnection,
     /// Whether a TxnOffsetCommit is known to have followed the last AddOffsetsToTxn.
     has_offsets: bool,
 }
 
-impl CarrierConnections {
+impl LastConnections {
     /// The carriers after a successful InitProducerId.
     pub fn of_new_producer(origin: RequestOrigin) -> Self {
-        let any = CarrierConnection::ANY;
-        Self { init: CarrierConnection::of(origin), control: any, offsets: any, batches: any, ..Self::default() }
+        let any = LastConnection::ANY;
+        Self { init: LastConnection::of(origin), control: any, offsets: any, batches: any, ..Self::default() }
     }
 
     /// Applies the rule to a request of the id's present producer. Applying it again gives the same result.
@@ -164,18 +165,18 @@ impl CarrierConnections {
         if open.is_none() {
             self.first_rank = origin.rank();
         }
-        self.control = CarrierConnection::of(origin);
+        self.control = LastConnection::of(origin);
         Ok(())
     }
 
     fn admit_offsets(&mut self, origin: RequestOrigin) -> Result<(), Refusal> {
-        if origin.style == ClientStyle::Serial {
+        if origin.style == ClientRetryStyle::Serial {
             return self.control.check(origin);
         }
         // The carrier's repeat of offsets that got a retriable error may have been given up too.
         late_unless(!origin.is_repeat || origin.alive >= self.offsets_ended)?;
         self.offsets.check(origin)?;
-        self.offsets = CarrierConnection::of(origin);
+        self.offsets = LastConnection::of(origin);
         Ok(())
     }
 
@@ -184,7 +185,7 @@ impl CarrierConnections {
         if open.is_some_and(|open| !open.groups.is_empty()) {
             // If the offsets have arrived, only their repeat over another connection can be under way.
             self.offsets = if self.has_offsets {
-                CarrierConnection { since: self.control.since, ..self.offsets }
+                LastConnection { since: self.control.since, ..self.offsets }
             } else {
                 self.control
             };
@@ -199,18 +200,20 @@ impl CarrierConnections {
 
 /// What a partition knows of the connections that carry one producer's batches in one epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BatchCarrier {
-    last: CarrierConnection,
+pub struct ProduceConnections {
+    last: LastConnection,
     /// Whether the first batches of the open or the next transaction may have been given up in an earlier one.
     pub(crate) is_doubted: bool,
 }
 
-impl BatchCarrier {
-    pub(crate) const NEW: Self = Self { last: CarrierConnection::ANY, is_doubted: false };
+impl ProduceConnections {
+    pub(crate) const NEW: Self = Self { last: LastConnection::ANY, is_doubted: false };
 
-    /// Refuses a batch over a connection that the producer may have left. `granted` is [`CarrierConnections::batches`].
-    pub(crate) fn check(self, granted: CarrierConnection, origin: RequestOrigin) -> Result<(), Refusal> {
-        if self.is_doubted && !matches!(origin.style, ClientStyle::KeepsBatches | ClientStyle::ReusesSequences) {
+    /// Refuses a batch over a connection that the producer may have left. `granted` is [`LastConnections::batches`].
+    pub(crate) fn check(self, granted: LastConnection, origin: RequestOrigin) -> Result<(), Refusal> {
+        if self.is_doubted
+            && !matches!(origin.style, ClientRetryStyle::KeepsBatches | ClientRetryStyle::ReusesSequences)
+        {
             granted.check(origin)?;
             late_unless(origin.rank() == self.last.rank || origin.alive != UNKNOWN)?;
         }
@@ -220,7 +223,7 @@ impl BatchCarrier {
     /// Whether the open transaction must fail, because its stored batches may have been late and its producer now writes over
     /// another connection. The sequence check would miss a program that writes only the first of them again, or skips them.
     pub(crate) fn fails_on_switch(self, origin: RequestOrigin) -> bool {
-        let has_switched = origin.style == ClientStyle::ReusesSequences && origin.rank() != self.last.rank;
+        let has_switched = origin.style == ClientRetryStyle::ReusesSequences && origin.rank() != self.last.rank;
         self.is_doubted && has_switched
     }
 
@@ -228,8 +231,8 @@ impl BatchCarrier {
     pub(crate) fn carry(&mut self, origin: RequestOrigin) {
         // The first batches of a connection that has outlived a leader can be from before any number of commits.
         let is_first = origin.rank() != self.last.rank;
-        self.is_doubted |= is_first && origin.alive == UNKNOWN && origin.style == ClientStyle::ReusesSequences;
-        self.last = CarrierConnection::of(origin);
+        self.is_doubted |= is_first && origin.alive == UNKNOWN && origin.style == ClientRetryStyle::ReusesSequences;
+        self.last = LastConnection::of(origin);
     }
 
     /// Keeps the connection that was known before the log was read again.
@@ -265,16 +268,16 @@ pub enum ConnectionOpening {
 /// When a connection was known to be alive. The default is a connection that is older than this run, or a tunnel.
 #[derive(Debug, Clone, Default)]
 pub struct ConnectionLiveness {
-    opened: EventTick,
+    opened: ArrivalOrder,
     pub opening: ConnectionOpening,
     /// When the last refusal was sent that its client has answered.
-    answered: EventTick,
+    answered: ArrivalOrder,
     /// What the client is to repeat since `answered`, and when it was refused.
-    refused: SortedMap<RequestFingerprint, EventTick>,
+    refused: SortedMap<RequestFingerprint, ArrivalOrder>,
 }
 
 impl ConnectionLiveness {
-    pub fn opened(at: EventTick) -> Self {
+    pub fn opened(at: ArrivalOrder) -> Self {
         Self { opened: at, ..Self::default() }
     }
 
@@ -284,7 +287,7 @@ impl ConnectionLiveness {
         let RequestArrival { connection, tick, style, is_produce } = arrival;
         let answered = if self.refused.is_empty() {
             None
-        } else if style == ClientStyle::Serial && !is_produce {
+        } else if style == ClientRetryStyle::Serial && !is_produce {
             self.refused.values().max().copied()
         } else {
             prints().iter().filter_map(|print| self.refused.get(print)).max().copied()
@@ -294,7 +297,7 @@ impl ConnectionLiveness {
             self.answered = at;
         }
         let needed =
-            if style == ClientStyle::Serial { ConnectionOpening::Answered } else { ConnectionOpening::Confirmed };
+            if style == ClientRetryStyle::Serial { ConnectionOpening::Answered } else { ConnectionOpening::Confirmed };
         let is_timely = self.opening >= needed || is_in(Bug::OpeningTrusted);
         let alive = if is_timely { self.answered.max(self.opened) } else { self.answered };
         RequestOrigin { connection, alive, arrived: tick, style, is_repeat: answered.is_some() }
@@ -303,7 +306,7 @@ impl ConnectionLiveness {
     /// Remembers a retriable refusal that is about to be sent. Returns false if there is no room. The connection must then
     /// be closed, and a client that is alive opens another.
     #[must_use]
-    pub fn refuse(&mut self, at: EventTick, prints: Vec<RequestFingerprint>) -> bool {
+    pub fn refuse(&mut self, at: ArrivalOrder, prints: Vec<RequestFingerprint>) -> bool {
         let fits = self.refused.len().saturating_add(prints.len()) <= MAX_REFUSED;
         if fits {
             self.refused.extend(prints.into_iter().map(|print| (print, at)));

@@ -25,7 +25,7 @@ const OFFSET_BYTES: usize = 96;
 
 /// Where a transaction's records are in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TxnRecords {
+pub enum TxnRecordRange {
     None,
     /// The offsets of the first and the last one. Other producers' records may lie between them.
     Between {
@@ -59,12 +59,12 @@ pub struct UnfinishedTxn {
     /// the offsets before a restart, or release 0.3.0 wrote the row.
     pub offsets: Vec<AbortedOffset>,
     /// The partitions in which it has or may have records.
-    pub parts: Vec<(PartitionId, TxnRecords)>,
-    pub stage: LostStage,
+    pub parts: Vec<(PartitionId, TxnRecordRange)>,
+    pub stage: LostCommitStage,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LostStage {
+pub enum LostCommitStage {
     /// A restore has aborted it, and may have taken some of its records.
     Restored,
     /// No commit has arrived since the abort.
@@ -87,7 +87,7 @@ pub enum AbortedBy {
 
 /// Why a transaction is not replayed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NoReplay {
+pub enum ReplayRefusal {
     Restored,
     NoCommit,
     Replayed,
@@ -98,12 +98,12 @@ pub enum NoReplay {
 
 impl UnfinishedTxn {
     pub fn is_lost(&self) -> bool {
-        matches!(self.stage, LostStage::Lost { .. })
+        matches!(self.stage, LostCommitStage::Lost { .. })
     }
 
     /// Whether its records may be missing for good unless an operator acts.
     pub fn may_need_operator(&self) -> bool {
-        !self.has_offsets && !matches!(self.stage, LostStage::Replayed { .. })
+        !self.has_offsets && !matches!(self.stage, LostCommitStage::Replayed { .. })
     }
 
     pub fn bytes(&self) -> usize {
@@ -118,13 +118,13 @@ impl UnfinishedTxn {
 
     /// Checks all that can be told without reading the records (T-622). An application that has sent offsets reads its input
     /// again, so a replay of its transaction has to be `forced`.
-    pub fn check_replay(&self, forced: bool) -> Result<(), NoReplay> {
+    pub fn check_replay(&self, forced: bool) -> Result<(), ReplayRefusal> {
         match self.stage {
-            LostStage::Restored => Err(NoReplay::Restored),
-            LostStage::Aborted(_) => Err(NoReplay::NoCommit),
-            LostStage::Replayed { .. } => Err(NoReplay::Replayed),
-            LostStage::Lost { .. } if self.has_offsets && !forced => Err(NoReplay::HasOffsets),
-            LostStage::Lost { .. } => Ok(()),
+            LostCommitStage::Restored => Err(ReplayRefusal::Restored),
+            LostCommitStage::Aborted(_) => Err(ReplayRefusal::NoCommit),
+            LostCommitStage::Replayed { .. } => Err(ReplayRefusal::Replayed),
+            LostCommitStage::Lost { .. } if self.has_offsets && !forced => Err(ReplayRefusal::HasOffsets),
+            LostCommitStage::Lost { .. } => Ok(()),
         }
     }
 }
@@ -141,7 +141,7 @@ pub fn replayed_by(id: &TransactionalId) -> Option<u64> {
 /// Picks a transaction's batches from those of one partition, and notices if retention, compaction or a repair has
 /// taken any. Sequence numbers have no gaps, and the offsets of both ends are known.
 #[derive(Debug)]
-pub struct BatchPicker {
+pub struct TxnBatchPicker {
     producer: Producer,
     last: Offset,
     next: Expected,
@@ -156,7 +156,7 @@ enum Expected {
     Gap,
 }
 
-impl BatchPicker {
+impl TxnBatchPicker {
     pub fn new(producer: Producer, first: Offset, last: Offset) -> Self {
         Self { producer, last, next: Expected::First(first) }
     }
@@ -204,7 +204,7 @@ mod tests {
             ("thinned", &[(10, 3, 4, 1), (18, 3, 6, 2)], 2, false),
             ("nothing", &[], 0, false),
         ] {
-            let mut picker = BatchPicker::new(producer, 10, 19);
+            let mut picker = TxnBatchPicker::new(producer, 10, 19);
             let stored = batches.iter().map(|&(base_offset, producer_epoch, base_sequence, count)| BatchHeader {
                 attributes: 0x10,
                 producer_id: producer.id,

@@ -99,11 +99,11 @@ impl StagedOffset {
         Self { order, position, member: None, overtaken: None }
     }
 
-    pub fn earlier_commit(&self) -> Option<EarlierCommit> {
+    pub fn earlier_commit(&self) -> Option<EarlierPlainCommit> {
         self.overtaken.as_ref()?.earlier
     }
 
-    pub fn later_commit(&self) -> Option<&LaterCommit> {
+    pub fn later_commit(&self) -> Option<&LaterPlainCommit> {
         self.overtaken.as_ref()?.later.as_ref()
     }
 }
@@ -111,13 +111,13 @@ impl StagedOffset {
 /// The plain commits that have passed a staged offset, and share the fate of its transaction (T-625).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OvertakenOffset {
-    pub earlier: Option<EarlierCommit>,
-    pub later: Option<LaterCommit>,
+    pub earlier: Option<EarlierPlainCommit>,
+    pub later: Option<LaterPlainCommit>,
 }
 
 /// A plain commit that came before the transaction's offset, and has become the group's offset. An abort takes it back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct EarlierCommit {
+pub struct EarlierPlainCommit {
     /// The order of that write. Any later write stays.
     pub order: u64,
     /// The offset to go back to.
@@ -126,7 +126,7 @@ pub struct EarlierCommit {
 
 /// A plain commit that came after the transaction's offset. It takes effect only if the transaction commits.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LaterCommit {
+pub struct LaterPlainCommit {
     pub order: u64,
     /// That of the member's group.
     pub generation: i32,

@@ -3,11 +3,11 @@
 #![expect(clippy::arithmetic_side_effects, reason = "small numbers of tests")]
 #![expect(clippy::type_complexity, reason = "the table's type documents its columns")]
 
-use super::end::{EndCause, EndCheck, check_end, end};
+use super::end::{EndCause, EndTxnCheck, check_end, end};
 use super::end::{
     MarkerState, PARKED_TIMEOUT_MS, PendingMarker, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, after_failure,
 };
-use super::init::{InitRequest, InitStep, check_timeout, expected_producer, init};
+use super::init::{InitProducerStep, InitRequest, check_timeout, expected_producer, init};
 use super::*;
 use crate::txn::end::TxnResolution;
 
@@ -55,12 +55,12 @@ enum Line {
 fn run(before: Option<&TxnMetadata>, pair: Option<(i64, Epoch)>) -> Line {
     let expected = pair.map(|(id, epoch)| Producer { id, epoch });
     match init(before, InitRequest { timeout_ms: 5_000, expected }, FRESH, now(3)) {
-        Ok(InitStep::Owned { next, used_fresh }) => {
+        Ok(InitProducerStep::Owned { next, used_fresh }) => {
             assert_eq!((next.state, next.timeout_ms), (TxnState::Empty, 5_000), "T-143");
             let Producer { id, epoch } = next.producer;
             Line::Owns(id, epoch, next.last_epoch, next.previous_producer_id, used_fresh)
         }
-        Ok(InitStep::AbortFirst) => Line::EndFirst,
+        Ok(InitProducerStep::AbortFirst) => Line::EndFirst,
         Err(refusal) => Line::Refused(refusal),
     }
 }
@@ -131,7 +131,7 @@ fn epochs_that_an_application_sees() {
             match action {
                 I => {
                     let step = init(id.as_ref(), InitRequest { timeout_ms: 1, expected: None }, FRESH, now(0)).unwrap();
-                    let InitStep::Owned { next, .. } = step else { panic!("open") };
+                    let InitProducerStep::Owned { next, .. } = step else { panic!("open") };
                     given.push((next.producer.id, next.producer.epoch));
                     id = Some(next);
                 }
@@ -243,20 +243,20 @@ fn staging_offsets() {
 fn check_end_by_state() {
     use Outcome::{Abort, Commit};
     let invalid = Err(Refusal::InvalidTxnState);
-    let under = |same| Ok(EndCheck::InProgress { same });
-    let table: &[(&str, TxnState, bool, Outcome, Result<EndCheck, Refusal>)] = &[
+    let under = |same| Ok(EndTxnCheck::InProgress { same });
+    let table: &[(&str, TxnState, bool, Outcome, Result<EndTxnCheck, Refusal>)] = &[
         ("Empty", TxnState::Empty, false, Commit, invalid),
         ("Empty", TxnState::Empty, false, Abort, invalid),
-        ("Ongoing", TxnState::Ongoing(ongoing(&[], &[])), false, Commit, Ok(EndCheck::Decide)),
-        ("Ongoing", TxnState::Ongoing(ongoing(&[], &[])), false, Abort, Ok(EndCheck::Decide)),
+        ("Ongoing", TxnState::Ongoing(ongoing(&[], &[])), false, Commit, Ok(EndTxnCheck::Decide)),
+        ("Ongoing", TxnState::Ongoing(ongoing(&[], &[])), false, Abort, Ok(EndTxnCheck::Decide)),
         ("PrepareCommit", ended(Commit), true, Commit, under(true)),
         ("PrepareCommit", ended(Commit), true, Abort, under(false)),
         ("PrepareAbort", ended(Abort), true, Commit, under(false)),
         ("PrepareAbort", ended(Abort), true, Abort, under(true)),
-        ("CompleteCommit", ended(Commit), false, Commit, Ok(EndCheck::Repeated)),
+        ("CompleteCommit", ended(Commit), false, Commit, Ok(EndTxnCheck::Repeated)),
         ("CompleteCommit", ended(Commit), false, Abort, invalid),
         ("CompleteAbort", ended(Abort), false, Commit, invalid),
-        ("CompleteAbort", ended(Abort), false, Abort, Ok(EndCheck::Repeated)),
+        ("CompleteAbort", ended(Abort), false, Abort, Ok(EndTxnCheck::Repeated)),
     ];
     for (state_name, state, completing, requested, verdict) in table {
         let id = txn(3, -1, state.clone());

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use oncelog_admin_api::{BackupLease, BackupStart, BackupStep, CutSegment, PartitionFiles};
+use oncelog_admin_api::{BackupLease, BackupPartition, BackupSnapshot, BackupStep, TruncatedSegment};
 use oncelog_engine::access::Operation;
 use oncelog_engine::log::epochs::topic_id_text;
-use oncelog_runtime::owners::backup::{BackupFiles, BackupPoint, BackupRefusal, LEASE_MS, TailCut, identity_of};
+use oncelog_runtime::owners::backup::{BackupFiles, BackupPoint, BackupRefusal, LEASE_MS, TailTruncation, identity_of};
 
 use super::BrokerOps;
 use crate::ApiError;
@@ -77,12 +77,12 @@ async fn execute(site: &Site, name: &str, sent: Sent<'_>) -> ApiResult {
 }
 
 impl BrokerOps {
-    fn describe_snapshot(&self, snapshot: BackupPoint) -> Result<BackupStart, String> {
+    fn describe_snapshot(&self, snapshot: BackupPoint) -> Result<BackupSnapshot, String> {
         let BackupPoint { number, wall_ms, pause, log_bytes, parts } = snapshot;
         let root = &self.config.data_dir;
         let failed = |error: std::io::Error| format!("{}: {error}", root.display());
         let identity = identity_of(root).map_err(failed)?;
-        Ok(BackupStart {
+        Ok(BackupSnapshot {
             backup: number,
             lease_ms: LEASE_MS,
             moment_unix_ms: wall_ms,
@@ -97,8 +97,8 @@ impl BrokerOps {
     }
 }
 
-fn partition_files(BackupFiles { dir, topic, span }: BackupFiles) -> PartitionFiles {
-    PartitionFiles {
+fn partition_files(BackupFiles { dir, topic, span }: BackupFiles) -> BackupPartition {
+    BackupPartition {
         dir: text(&dir),
         topic_id: topic_id_text(topic),
         first: span.first,
@@ -108,8 +108,8 @@ fn partition_files(BackupFiles { dir, topic, span }: BackupFiles) -> PartitionFi
     }
 }
 
-fn cut_segment(TailCut { dir, topic, base, position }: TailCut) -> CutSegment {
-    CutSegment { dir: text(&dir), topic_id: topic_id_text(topic), base, bytes: position }
+fn cut_segment(TailTruncation { dir, topic, base, position }: TailTruncation) -> TruncatedSegment {
+    TruncatedSegment { dir: text(&dir), topic_id: topic_id_text(topic), base, bytes: position }
 }
 
 fn text(dir: &Path) -> String {

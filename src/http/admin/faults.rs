@@ -1,10 +1,10 @@
 //! `/v1/faults` injects and lifts faults for testing applications.
 
 use oncelog_admin_api::ListPage;
-use oncelog_admin_api::{FaultResponse, FaultView, ProbeReport, ResetReport};
+use oncelog_admin_api::{BrokerResetReport, FaultResponse, FaultView, ProbeReport};
 use oncelog_engine::TransactionalId;
 use oncelog_engine::access::Operation;
-use oncelog_engine::coordinator::describe::SeenTxn;
+use oncelog_engine::coordinator::describe::TxnPrecondition;
 use oncelog_metrics::FaultKind;
 use oncelog_monitoring::{fault_view, probe_report};
 use oncelog_runtime::broker::declared::planned;
@@ -103,7 +103,7 @@ impl BrokerOps {
                 let fencing = self.broker.fence_producer(
                     None,
                     TransactionalId::from(id.as_str()),
-                    SeenTxn::default(),
+                    TxnPrecondition::default(),
                     max_timeout_ms,
                 );
                 let acted = self.run_action(&id, "fence", fencing).await?;
@@ -134,7 +134,7 @@ impl BrokerOps {
         }
     }
 
-    async fn reset_broker(&self) -> Result<ResetReport, OpsError> {
+    async fn reset_broker(&self) -> Result<BrokerResetReport, OpsError> {
         let clock = self.broker.clock();
         let began = clock.exact();
         let declared = planned(&self.broker, &self.config.create_topics);
@@ -143,7 +143,7 @@ impl BrokerOps {
         self.broker.store_declarations(&self.config.create_topics).await.map_err(unavailable)?;
         let took = clock.exact().saturating_sub(began);
         self.broker.metrics().fault(FaultKind::Reset);
-        Ok(ResetReport {
+        Ok(BrokerResetReport {
             topics: emptied.topics,
             partitions: emptied.partitions,
             groups: emptied.groups,

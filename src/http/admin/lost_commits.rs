@@ -2,11 +2,11 @@
 
 use serde::Deserialize;
 
-use oncelog_admin_api::{DEFAULT_LIMIT, ListPage, LostCommit, LostPartition, LostState};
+use oncelog_admin_api::{DEFAULT_LIMIT, ListPage, LostCommit, LostCommitPartition, LostCommitState};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::unfinished::NumberedTxn;
-use oncelog_engine::txn::lost::{AbortedBy, LostStage, NoReplay, TxnRecords, replay_id};
+use oncelog_engine::txn::lost::{AbortedBy, LostCommitStage, ReplayRefusal, TxnRecordRange, replay_id};
 use oncelog_engine::{PartitionId, Refusal, SortedMap};
 use oncelog_metrics::OperatorAction;
 use oncelog_monitoring::named;
@@ -158,7 +158,7 @@ impl BrokerOps {
         self.broker.metrics().operator_acted(OperatorAction::Replay);
         // It is replayed even if it has been forgotten since.
         let replayed = self.find_lost_commit(number, caller).await.unwrap_or(lost);
-        Ok(LostCommit { state: LostState::Replayed, ..view(&replayed, &found, &self.broker.catalog(), caller) })
+        Ok(LostCommit { state: LostCommitState::Replayed, ..view(&replayed, &found, &self.broker.catalog(), caller) })
     }
 
     async fn run_replay(&self, lost: &NumberedTxn, forced: bool) -> Result<Vec<LostRecords>, ApiError> {
@@ -208,18 +208,18 @@ impl BrokerOps {
                 ));
             }
             ReplayError::Overtaken => "another request has replayed or dismissed this commit, or is doing so",
-            ReplayError::Refused(NoReplay::Restored) => {
+            ReplayError::Refused(ReplayRefusal::Restored) => {
                 "a restore has aborted this transaction, and may have removed some of its records"
             }
-            ReplayError::Refused(NoReplay::NoCommit) => {
+            ReplayError::Refused(ReplayRefusal::NoCommit) => {
                 "this transaction is aborted, but its producer has not tried to commit it"
             }
-            ReplayError::Refused(NoReplay::Replayed) => "this commit is replayed already",
-            ReplayError::Refused(NoReplay::HasOffsets) => {
+            ReplayError::Refused(ReplayRefusal::Replayed) => "this commit is replayed already",
+            ReplayError::Refused(ReplayRefusal::HasOffsets) => {
                 "this transaction carried offsets, so its application has most likely read its input again, and a \
                  replay would duplicate the records; only a forced replay writes them"
             }
-            ReplayError::Refused(NoReplay::Gone(part)) => return ApiError::conflict(self.gone(part)),
+            ReplayError::Refused(ReplayRefusal::Gone(part)) => return ApiError::conflict(self.gone(part)),
         };
         ApiError::conflict(conflict)
     }
@@ -242,21 +242,21 @@ fn view(
     caller: &Caller,
 ) -> LostCommit {
     let (state, commit_unix_ms, replayed_unix_ms) = match txn.stage {
-        LostStage::Restored => (LostState::Restored, None, None),
-        LostStage::Aborted(AbortedBy::Timeout) => (LostState::TimedOut, None, None),
-        LostStage::Aborted(AbortedBy::Operator) => (LostState::Aborted, None, None),
-        LostStage::Lost { commit_wall_ms } => (LostState::Lost, Some(commit_wall_ms), None),
-        LostStage::Replayed { commit_wall_ms, replayed_wall_ms } => {
-            (LostState::Replayed, Some(commit_wall_ms), Some(replayed_wall_ms))
+        LostCommitStage::Restored => (LostCommitState::Restored, None, None),
+        LostCommitStage::Aborted(AbortedBy::Timeout) => (LostCommitState::TimedOut, None, None),
+        LostCommitStage::Aborted(AbortedBy::Operator) => (LostCommitState::Aborted, None, None),
+        LostCommitStage::Lost { commit_wall_ms } => (LostCommitState::Lost, Some(commit_wall_ms), None),
+        LostCommitStage::Replayed { commit_wall_ms, replayed_wall_ms } => {
+            (LostCommitState::Replayed, Some(commit_wall_ms), Some(replayed_wall_ms))
         }
     };
     let found: SortedMap<PartitionId, &LostRecords> = found.iter().map(|found| (found.part, found)).collect();
-    let partition = |(part, records): &(PartitionId, TxnRecords)| {
+    let partition = |(part, records): &(PartitionId, TxnRecordRange)| {
         let (first_offset, last_offset) = match *records {
-            TxnRecords::Between { first, last } => (Some(first), Some(last)),
-            TxnRecords::None | TxnRecords::Unknown => (None, None),
+            TxnRecordRange::Between { first, last } => (Some(first), Some(last)),
+            TxnRecordRange::None | TxnRecordRange::Unknown => (None, None),
         };
-        Some(LostPartition {
+        Some(LostCommitPartition {
             location: named(catalog, *part).filter(|place| caller.sees_topic(&place.topic))?,
             first_offset,
             last_offset,

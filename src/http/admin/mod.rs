@@ -29,7 +29,7 @@ use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use oncelog_auth::KeyStatus;
+use oncelog_auth::TokenKeyStatus;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::ClusterMembership;
 use oncelog_runtime::events::fencing::ConnectedClients;
@@ -71,7 +71,7 @@ pub enum AdminState {
         metrics: Arc<Metrics>,
         why: Arc<Mutex<String>>,
         /// A follower is ready if it can pass its clients on.
-        member: Option<(Arc<ClusterMembership>, KeyStatus, Arc<ConnectedClients>)>,
+        member: Option<(Arc<ClusterMembership>, TokenKeyStatus, Arc<ConnectedClients>)>,
     },
 }
 

@@ -6,7 +6,7 @@ use hyper::StatusCode;
 use tokio::sync::Semaphore;
 
 use oncelog_admin_api::ListenerView;
-use oncelog_auth::KeyStatus;
+use oncelog_auth::TokenKeyStatus;
 use oncelog_broker::telemetry::BrokerTracer;
 use oncelog_config::{Config, ListenerName};
 use oncelog_engine::access::Operation;
@@ -42,7 +42,7 @@ pub struct BrokerOps {
     /// The transactions that the console displays, or `None` if it is off.
     pub timelines: Option<Arc<TxnTimelines>>,
     pub(super) history_scans: Arc<Semaphore>,
-    pub token_keys: KeyStatus,
+    pub token_keys: TokenKeyStatus,
     pub(crate) budget: Budget,
 }
 
@@ -62,7 +62,7 @@ impl BrokerOps {
             bound,
             timelines,
             history_scans: Arc::new(Semaphore::new(super::history::MAX_SCANS)),
-            token_keys: KeyStatus::default(),
+            token_keys: TokenKeyStatus::default(),
         }
     }
 

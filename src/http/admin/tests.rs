@@ -4,7 +4,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
 use oncelog_admin_api::ActionReport;
-use oncelog_admin_api::client::AdminPort;
+use oncelog_admin_api::client::AdminEndpoint;
 use oncelog_config::{Config, ConsoleBind, HostPort, ListenerName};
 use oncelog_engine::txn::TxnAddition;
 use oncelog_engine::{GroupId, TransactionalId};
@@ -99,7 +99,7 @@ impl Running {
 
     async fn probe(&self) -> Result<String, String> {
         let address = HostPort::new("0.0.0.0", self.port);
-        tokio::task::spawn_blocking(move || AdminPort::open(&address).check_ready()).await.unwrap()
+        tokio::task::spawn_blocking(move || AdminEndpoint::open(&address).check_ready()).await.unwrap()
     }
 }
 
@@ -248,7 +248,7 @@ async fn shutdown_does_not_wait_for_an_idle_connection() {
     running.stop.send(true).unwrap();
     running.serving.await.unwrap();
     assert!(TcpStream::connect(("127.0.0.1", port)).await.is_err());
-    let admin = AdminPort::open(&HostPort::new("127.0.0.1", port));
+    let admin = AdminEndpoint::open(&HostPort::new("127.0.0.1", port));
     let probed = tokio::task::spawn_blocking(move || admin.check_ready()).await.unwrap();
     let why = probed.unwrap_err();
     assert!(why.starts_with(&format!("cannot connect to 127.0.0.1:{port} (admin.bind): ")), "{why}");

@@ -7,7 +7,7 @@ use hyper::StatusCode;
 use oncelog_admin_api::{ActionReport, BlockedPartition, ListPage, TxnAction, TxnView};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::coordinator::clients::TxnClient;
-use oncelog_engine::coordinator::describe::{SeenTxn, TxnFilter};
+use oncelog_engine::coordinator::describe::{TxnFilter, TxnPrecondition};
 use oncelog_engine::{Producer, Refusal, TransactionalId};
 use oncelog_metrics::{FencingReason, OperatorAction};
 use oncelog_runtime::audit::ChangeAuthor;
@@ -55,7 +55,7 @@ fn act<'a>(
     id: &'a str,
     sent: Sent<'a>,
 ) -> Result<Change<'a>, ApiError> {
-    let seen: SeenTxn = sent.json()?;
+    let seen: TxnPrecondition = sent.json()?;
     let work = async move {
         let acted = site.ops()?.execute_action(action, id.to_owned(), seen, sent.requester.clone(), caller).await;
         let acted = acted.map_err(|why| site.refused(why))?;
@@ -103,7 +103,7 @@ impl BrokerOps {
         &self,
         action: TxnAction,
         id: String,
-        seen: SeenTxn,
+        seen: TxnPrecondition,
         requester: Requester,
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
@@ -136,7 +136,7 @@ impl BrokerOps {
         &self,
         action: TxnAction,
         id: &str,
-        seen: SeenTxn,
+        seen: TxnPrecondition,
         author: &ChangeAuthor,
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {

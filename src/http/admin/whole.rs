@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use oncelog_admin_api::{PastTransaction, SentOffset, TopicPartition, WholeTransaction, WrittenPartition};
+use oncelog_admin_api::{PastTransaction, TopicPartition, TxnOffsetView, WholeTransaction, WrittenPartition};
 use oncelog_engine::RecordLocation;
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::batch::BatchHeader;
@@ -16,7 +16,7 @@ use oncelog_engine::coordinator::describe::KafkaTxnState;
 use oncelog_engine::history::{OffsetSpan, RecordedOutcome};
 use oncelog_engine::{Offset, PartitionId, Producer, Refusal};
 use oncelog_monitoring::{is_visible, named};
-use oncelog_runtime::events::timelines::{InPartition, TxnTimeline};
+use oncelog_runtime::events::timelines::{TimelinePartition, TxnTimeline};
 use oncelog_runtime::reading::transactions::MAX_HEADS;
 use oncelog_runtime::reading::walk::WalkDirection;
 use oncelog_runtime::waiting::futures::blocking;
@@ -232,7 +232,7 @@ impl BrokerOps {
             for (topic, spans) in topics.iter().filter(|(topic, _)| is_kept(topic)) {
                 offsets.extend(spans.iter().filter_map(|span| {
                     let location = TopicPartition { topic: topic.clone(), partition: span.partition };
-                    Some(SentOffset { group_id: group.clone(), location, offset: span.end? })
+                    Some(TxnOffsetView { group_id: group.clone(), location, offset: span.end? })
                 }));
             }
         }
@@ -277,7 +277,7 @@ impl BrokerOps {
         let place = |part| named(&catalog, part).filter(|_| is_visible(&caller.permissions, &catalog, part));
         let may_read = |it: &TopicPartition| caller.may(Operation::Read, ResourceType::Topic, &it.topic);
         let mut problems = Vec::new();
-        let written = |here: &InPartition| {
+        let written = |here: &TimelinePartition| {
             let TopicPartition { topic, partition } = place(here.part).filter(may_read)?;
             let first_offset = here.offsets.start;
             let last_offset = here.offsets.end - 1;
@@ -297,7 +297,7 @@ impl BrokerOps {
         let groups = timeline.groups.iter().filter(|entry| caller.sees_group(entry.group.as_str()));
         let offsets = groups.flat_map(|entry| entry.offsets.iter().map(move |staged| (&entry.group, *staged)));
         let offsets = offsets.filter_map(|(group, (part, offset))| {
-            Some(SentOffset { group_id: group.to_string(), location: place(part)?, offset })
+            Some(TxnOffsetView { group_id: group.to_string(), location: place(part)?, offset })
         });
         let offsets: Vec<_> = offsets.collect();
         let staged: usize = timeline.groups.iter().map(|entry| entry.offsets.len()).sum();

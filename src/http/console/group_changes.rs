@@ -12,7 +12,7 @@ use oncelog_client::redrive::{self, RedriveError, RedriveRequest};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::ResourceKind;
 use oncelog_engine::coordinator::offsets::{OffsetLookup, OffsetReset};
-use oncelog_engine::group::reset::{PlannedMove, ResetTo, only_markers};
+use oncelog_engine::group::reset::{PlannedOffsetReset, ResetTo, only_markers};
 use oncelog_engine::group::{GroupType, LeavingMember};
 use oncelog_engine::txn::ConsumerOffset;
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap};
@@ -205,7 +205,7 @@ impl Console {
                 (None, None, None, Some(LogEnd::Latest)) => ResetTo::Latest,
                 _ => return Err(ApiError::invalid("Each item needs one of offset, time_unix_ms, shift_by and to.")),
             };
-            let PlannedMove { from, to: offset } = target.plan(before, bounds.log_start..bounds.high_watermark);
+            let PlannedOffsetReset { from, to: offset } = target.plan(before, bounds.log_start..bounds.high_watermark);
             if let Some(before) = before.filter(|before| offset < *before) {
                 back.push((format!("{topic}-{partition}"), part, offset..before));
             }

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use oncelog_engine::log::outline::TxnExtent;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet};
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::events::timelines::{InPartition, TxnTimeline};
+use oncelog_runtime::events::timelines::{TimelinePartition, TxnTimeline};
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_runtime::owners::partition::readable::ReadableLog;
 use oncelog_runtime::reading::transactions::{FoundTxn, MAX_HEADS, OpenTxns, TxnSearch};
@@ -114,7 +114,7 @@ impl Txn {
 
     /// Prefers the timeline, whose times are more reliable than producer timestamps and whose count is not limited by a
     /// scan.
-    fn apply_timeline(&mut self, timeline: &TxnTimeline, here: &InPartition) {
+    fn apply_timeline(&mut self, timeline: &TxnTimeline, here: &TimelinePartition) {
         self.transactional_id = Some(timeline.id.to_string());
         self.began_unix_ms = timeline.began_wall_ms;
         if let Some(decided) = timeline.decided.filter(|_| self.state != State::Open) {
@@ -144,7 +144,7 @@ impl Console {
         owners.retain(|owner| caller.sees_transaction(owner.id.as_str()));
         let starts: SortedMap<_, _> =
             txns.iter().enumerate().map(|(at, txn)| ((txn.producer_id, txn.part, txn.first_offset), at)).collect();
-        let position = |timeline: &TxnTimeline, here: &InPartition| {
+        let position = |timeline: &TxnTimeline, here: &TimelinePartition| {
             let key = |offset| (timeline.producer.id, here.part, offset);
             starts.range(key(here.offsets.start)..key(here.offsets.end)).next().map(|(_, at)| *at)
         };

@@ -14,9 +14,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::io::DuplexStream;
 
-use oncelog_client::{ClientError, ClusterClient, KafkaProducer, PartitionName, RecordToWrite, partition_for};
+use oncelog_client::{ClientError, ClusterClient, KafkaProducer, PartitionName, UnencodedRecord, partition_for};
 use oncelog_engine::access::{Operation, ResourceType};
-use oncelog_engine::coordinator::describe::{KafkaTxnState, SeenTxn, TxnDescription};
+use oncelog_engine::coordinator::describe::{KafkaTxnState, TxnDescription, TxnPrecondition};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Outcome, TopicId, TransactionalId};
 use oncelog_payload::RecordPart;
@@ -197,7 +197,7 @@ impl Console {
         topic: &str,
         part: RecordPart,
         payload: Option<Payload>,
-        record: &RecordToWrite,
+        record: &UnencodedRecord,
     ) -> Result<Option<Vec<u8>>, ApiError> {
         let Some(Payload { bytes, encoding }) = payload else { return Ok(None) };
         let wrong = |why: String| ApiError::invalid(format!("The {} cannot be encoded: {why}.", part.name()));
@@ -239,7 +239,7 @@ impl Console {
         new: NewRecord,
         caller: &Caller,
     ) -> Result<Value, ApiError> {
-        let mut record = RecordToWrite::default();
+        let mut record = UnencodedRecord::default();
         for NewHeader { name, value } in new.headers {
             if value.as_ref().is_some_and(|value| !matches!(value.encoding, Encoding::AsGiven)) {
                 return Err(ApiError::invalid("Only a key and a value can be encoded with a schema."));
@@ -285,7 +285,7 @@ impl Console {
 
     /// Commits a transaction that the form left open. An application's transaction may be incomplete, so only the
     /// application can commit it.
-    async fn commit(&self, id: &str, seen: SeenTxn, caller: &Caller) -> ApiResult {
+    async fn commit(&self, id: &str, seen: TxnPrecondition, caller: &Caller) -> ApiResult {
         let mut txns = self.broker.describe_txns(ids_of(caller)).await?.into_iter().flatten();
         let Some(txn) = txns.find(|txn| txn.id.as_str() == id && was_used_by_console(txn)) else {
             if let Ok(other) = self.ops.describe_transaction(id.to_owned()).await {

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use oncelog_engine::SortedMap;
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::group::share::letters::NoTopic;
-use oncelog_engine::group::share::{GiveUpFate, WindowView};
+use oncelog_engine::group::share::letters::NoDeadLetterTopic;
+use oncelog_engine::group::share::{GiveUpFate, ShareWindowView};
 use oncelog_runtime::messages::ShareDetails;
 
 use super::Console;
@@ -27,7 +27,7 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    pub(super) fn of(window: &WindowView, lag: Option<u64>) -> Self {
+    pub(super) fn of(window: &ShareWindowView, lag: Option<u64>) -> Self {
         Self {
             available: lag.map(|lag| lag.saturating_sub((window.in_flight + window.owed).unsigned_abs())),
             in_flight: window.in_flight,
@@ -97,8 +97,8 @@ impl Console {
             return json!({ "topic": null, "copies": false, "problem": null });
         };
         let problem = details.obstacle(catalog, &self.ops.config).filter(|why| match why {
-            NoTopic::Missing(name) | NoTopic::NotEnabled(name) => caller.sees_topic(name),
-            NoTopic::NotNamed | NoTopic::WrongPrefix(..) => true,
+            NoDeadLetterTopic::Missing(name) | NoDeadLetterTopic::NotEnabled(name) => caller.sees_topic(name),
+            NoDeadLetterTopic::NotNamed | NoDeadLetterTopic::WrongPrefix(..) => true,
         });
         json!({ "topic": config.topic, "copies": config.copies, "problem": problem.map(|why| why.to_string()) })
     }

@@ -8,7 +8,7 @@ use oncelog_client::{ClientError, PartitionName};
 use oncelog_engine::RecordLocation;
 use oncelog_engine::access::ResourceType;
 use oncelog_engine::history::{
-    HistoryEntry, HistoryRecord, MoveCause, MoveRecord, OffsetSpan, RecordedOutcome, TopicSpans,
+    HistoryEntry, HistoryRecord, OffsetMoveCause, OffsetMoveRecord, OffsetSpan, RecordedOutcome, TopicSpans,
 };
 use oncelog_engine::{Offset, SortedMap};
 
@@ -174,8 +174,8 @@ impl Search<'_> {
         hops.any(|(hop, _)| hop.group.as_deref() == Some(group) && hop.outcome == outcome)
     }
 
-    fn take_moved(&mut self, moved: &MoveRecord) {
-        if moved.moved == MoveCause::Start || !(self.asker.sees)(ResourceType::Group, &moved.group) {
+    fn take_moved(&mut self, moved: &OffsetMoveRecord) {
+        if moved.moved == OffsetMoveCause::Start || !(self.asker.sees)(ResourceType::Group, &moved.group) {
             return;
         }
         let mut hops = Vec::new();
@@ -184,7 +184,7 @@ impl Search<'_> {
             let Some(OffsetSpan { first, end: Some(end), .. }) = span else { continue };
             let offset = node.item.seen.offset;
             let (outcome, words) = match (first.is_some_and(|first| first > offset), end > offset) {
-                (false, true) if moved.moved == MoveCause::Commit => (Outcome::Unverified, "passed by"),
+                (false, true) if moved.moved == OffsetMoveCause::Commit => (Outcome::Unverified, "passed by"),
                 (false, true) => (Outcome::Skipped, "passed by"),
                 (true, false) => (Outcome::MovedBack, "to be read again after"),
                 (true, true) | (false, false) => continue,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use oncelog_engine::history::{HistoryClient, MoveCause, MoveRecord};
+use oncelog_engine::history::{HistoryClient, OffsetMoveCause, OffsetMoveRecord};
 
 use crate::marks::{Lack, Matching};
 
@@ -49,19 +49,19 @@ impl Verdict {
 /// What has moved a group's offset outside the order of its input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Mover {
-    Outside { cause: MoveCause, by: Option<HistoryClient>, at_unix_ms: i64 },
+    Outside { cause: OffsetMoveCause, by: Option<HistoryClient>, at_unix_ms: i64 },
     Transaction(i64),
     Unrecorded,
 }
 
 impl Mover {
-    pub(crate) fn of(moved: &MoveRecord) -> Self {
+    pub(crate) fn of(moved: &OffsetMoveRecord) -> Self {
         Self::Outside { cause: moved.moved, by: moved.by.clone(), at_unix_ms: moved.at_unix_ms }
     }
 
     /// A reset needs an empty group, so its next member reads from there. After any other move, a consumer may just go on.
     pub(super) fn is_reset(&self) -> bool {
-        matches!(self, Self::Outside { cause: MoveCause::Reset, .. })
+        matches!(self, Self::Outside { cause: OffsetMoveCause::Reset, .. })
     }
 }
 
@@ -73,12 +73,12 @@ impl fmt::Display for Mover {
             Self::Unrecorded => return f.write_str("a change that is not on record"),
         };
         f.write_str(match cause {
-            MoveCause::Start => "the group's start",
-            MoveCause::Commit => "a plain commit",
-            MoveCause::Reset => "a reset",
-            MoveCause::Deletion => "the deletion of its offset",
-            MoveCause::Expiry => "the expiry of its offset",
-            MoveCause::Abort => "the abort of an overtaken transaction",
+            OffsetMoveCause::Start => "the group's start",
+            OffsetMoveCause::Commit => "a plain commit",
+            OffsetMoveCause::Reset => "a reset",
+            OffsetMoveCause::Deletion => "the deletion of its offset",
+            OffsetMoveCause::Expiry => "the expiry of its offset",
+            OffsetMoveCause::Abort => "the abort of an overtaken transaction",
         })?;
         if let Ok(time) = jiff::Timestamp::from_millisecond(*at_unix_ms) {
             write!(f, " at {time:.0}")?;

@@ -3,7 +3,9 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use oncelog_engine::history::{HistoryEntry, HistoryRecord, MoveCause, MoveRecord, OffsetMove, RecordedOutcome};
+use oncelog_engine::history::{
+    HistoryEntry, HistoryRecord, OffsetMove, OffsetMoveCause, OffsetMoveRecord, RecordedOutcome,
+};
 use oncelog_engine::{Offset, SortedMap};
 
 use super::members::Claim;
@@ -183,9 +185,9 @@ impl Audit {
         Step { entry: Some(entry), wants_results: is_read && is_needed, ..Step::new(number, reads) }
     }
 
-    fn moved(&mut self, number: i64, moved: &MoveRecord) -> Step {
+    fn moved(&mut self, number: i64, moved: &OffsetMoveRecord) -> Step {
         let counts = self.counts(number);
-        let before_first = self.before_first(moved.moved == MoveCause::Start);
+        let before_first = self.before_first(moved.moved == OffsetMoveCause::Start);
         let mover = Arc::new(Mover::of(moved));
         let mut reads = Vec::new();
         for OffsetMove { topic, partition, from, to, .. } in moved.moves() {
@@ -194,10 +196,10 @@ impl Audit {
             let has_read_topic = from.is_none() && self.lanes.values().any(is_known);
             let (id, lane) = self.lane(topic, &moved.topic_ids, partition);
             let mut plan = Plan { id, lane, reads: &mut reads, counts };
-            if let Some(offset) = if moved.moved == MoveCause::Start { to } else { from } {
+            if let Some(offset) = if moved.moved == OffsetMoveCause::Start { to } else { from } {
                 plan.arrive(offset, &before_first);
             }
-            let is_plain = moved.moved == MoveCause::Commit;
+            let is_plain = moved.moved == OffsetMoveCause::Commit;
             match (plan.lane.last, to) {
                 (_, None) => plan.back(Arc::clone(&mover)),
                 (Some(last), Some(to)) if to < last => plan.back(Arc::clone(&mover)),
@@ -209,7 +211,7 @@ impl Audit {
             plan.lane.last = to.or(plan.lane.last);
             plan.lane.is_plain = is_plain;
         }
-        self.has_plain_commits |= moved.moved == MoveCause::Commit;
+        self.has_plain_commits |= moved.moved == OffsetMoveCause::Commit;
         Step::new(number, reads)
     }
 

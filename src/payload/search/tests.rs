@@ -3,7 +3,7 @@ use std::fmt::Write;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use oncelog_engine::batch::build::{BatchToWrite, RecordToWrite};
+use oncelog_engine::batch::build::{UnencodedBatch, UnencodedRecord};
 use oncelog_engine::batch::contents::BatchContents;
 
 use super::SearchObstacle::{Encrypted, IdInHeader, Undecoded, Unparsed};
@@ -14,14 +14,14 @@ use crate::SchemaDecoder;
 fn judge(filter: &SearchFilter, key: Option<&[u8]>, value: &[u8]) -> SearchVerdict {
     judge_record(
         filter,
-        RecordToWrite { key: key.map(Vec::from), value: Some(value.into()), ..RecordToWrite::default() },
+        UnencodedRecord { key: key.map(Vec::from), value: Some(value.into()), ..UnencodedRecord::default() },
         None,
     )
 }
 
 /// `meaning` is what a registry would make of the value.
-fn judge_record(filter: &SearchFilter, record: RecordToWrite, meaning: Option<ValueMeaning>) -> SearchVerdict {
-    let batch = BatchToWrite { producer: (-1, -1, -1), transactional: false, wall_ms: 50, records: vec![record] }
+fn judge_record(filter: &SearchFilter, record: UnencodedRecord, meaning: Option<ValueMeaning>) -> SearchVerdict {
+    let batch = UnencodedBatch { producer: (-1, -1, -1), transactional: false, wall_ms: 50, records: vec![record] }
         .encode()
         .unwrap();
     let contents = BatchContents::of(&batch, usize::MAX).unwrap();
@@ -116,10 +116,10 @@ fn what_a_schema_hides_is_no_miss() {
         ("id=1", r#"{"id":2}"#, "__value_schema_id", None, Miss),
         ("id=1", "\x02", "__key_schema_id", None, Miss),
     ] {
-        let record = RecordToWrite {
+        let record = UnencodedRecord {
             value: Some(value.into()),
             headers: vec![(header.into(), None)],
-            ..RecordToWrite::default()
+            ..UnencodedRecord::default()
         };
         assert_eq!(
             judge_record(&fields(&[condition]), record.clone(), meaning.clone()),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use oncelog_store::disk::Disk;
-use oncelog_store::reclaim::NextStep;
+use oncelog_store::reclaim::NextReclaimStep;
 use oncelog_store::space::{DiskSpace, SpaceLevel};
 
 use crate::scheduler::router::Router;
@@ -17,9 +17,9 @@ pub fn run(disk: &dyn Disk, space: &DiskSpace, router: &Router, sleeper: &SweepS
     let Some(reclaimer) = disk.reclaimer() else { return };
     loop {
         let wait = match reclaimer.step(disk, sleeper.clock().mono_ms(), space.level() == SpaceLevel::Low) {
-            Ok(NextStep::AtOnce) => Some(Duration::ZERO),
-            Ok(NextStep::AfterPause) => Some(PAUSE),
-            Ok(NextStep::WhenWoken) => None,
+            Ok(NextReclaimStep::AtOnce) => Some(Duration::ZERO),
+            Ok(NextReclaimStep::AfterPause) => Some(PAUSE),
+            Ok(NextReclaimStep::WhenWoken) => None,
             Err(error) => {
                 router.broken(&error);
                 break;

@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 
 use crate::waiting::sleeper::SweepMessage;
 use oncelog_clock::Clock;
-use oncelog_engine::catalog::BrokerLevels;
+use oncelog_engine::catalog::BrokerConfigLevels;
 use oncelog_engine::log::RetentionLimits;
 use oncelog_engine::{Now, PartitionId};
 use oncelog_store::StoreError;
@@ -39,7 +39,7 @@ const SPREAD_MS: i64 = 10_000;
 
 /// Returns the partitions that seem to have expired segments, and drops the counters of deleted topics. The only error
 /// is `Broken`.
-fn sweep(router: &Router, levels: &BrokerLevels, now: Now) -> Result<Vec<PartitionId>, StoreError> {
+fn sweep(router: &Router, levels: &BrokerConfigLevels, now: Now) -> Result<Vec<PartitionId>, StoreError> {
     let mut found = Vec::new();
     let catalog = router.catalog();
     router.metrics().keep_topics(|name| catalog.topic(name.as_str()).is_some());
@@ -122,7 +122,7 @@ fn close_idle_files(router: &Router) {
 /// Sweeps after every `interval_ms` and on request, until it receives `Stop`.
 pub fn drive(
     messages: &Receiver<SweepMessage>,
-    levels: &BrokerLevels,
+    levels: &BrokerConfigLevels,
     interval_ms: i64,
     clock: &Clock,
     router: &Router,

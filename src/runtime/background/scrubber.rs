@@ -11,7 +11,7 @@ use oncelog_cluster::{CacheScrub, ReplicatedState};
 use oncelog_config::Storage;
 use oncelog_engine::{Offset, PartitionId};
 use oncelog_store::StoreError;
-use oncelog_store::damage_notes::{DamageNote, ReadAt, ReadKind};
+use oncelog_store::damage_notes::{DamageNote, ReadKind, RepeatableRead};
 use oncelog_store::disk::Disk;
 use oncelog_store::error::DataDamage;
 use oncelog_store::log::SegmentScrub;
@@ -120,7 +120,7 @@ impl LogScrubber {
         }
         for (part, from) in findings {
             let why = format!("an earlier scrub has found damage in the partition with id {}", part.0);
-            let read = ReadAt { from, kind: ReadKind::Scrub };
+            let read = RepeatableRead { from, kind: ReadKind::Scrub };
             self.router
                 .partitions
                 .damages()
@@ -205,7 +205,7 @@ impl LogScrubber {
         };
         let mut scrub = SegmentScrub::new(reader.clone(), *from, view.high_watermark);
         let verified = self.verify(part, &mut scrub, from)?;
-        let read = ReadAt { from: scrub.reached().max(view.log_start), kind: ReadKind::Scrub };
+        let read = RepeatableRead { from: scrub.reached().max(view.log_start), kind: ReadKind::Scrub };
         // A reload or the topic's deletion is published before it changes a file.
         let is_current = slot.shared.published().availability == Availability::Open
             && slot.shared.reader().is_some_and(|now| now.is_same(&reader));

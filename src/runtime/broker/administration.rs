@@ -8,7 +8,7 @@ use std::time::Duration;
 use oncelog_engine::catalog::{
     CatalogError, ChangeConfigs, CleanupPolicy, CreateTopic, GrowTopic, Reassignment, ReplicationPolicy, Topic,
 };
-use oncelog_engine::coordinator::describe::{SeenTxn, TxnDescription, TxnFilter};
+use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter, TxnPrecondition};
 use oncelog_engine::coordinator::groups::GroupTopics;
 use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset, VisibleOffset};
 use oncelog_engine::coordinator::unfinished::NumberedTxn;
@@ -367,7 +367,7 @@ impl Broker {
         &self,
         by: Option<&ChangeAuthor>,
         id: TransactionalId,
-        seen: SeenTxn,
+        seen: TxnPrecondition,
     ) -> Result<(), Refusal> {
         self.request(Command::AbortTxn { id, seen }.by(by)).await.map(drop)
     }
@@ -378,7 +378,7 @@ impl Broker {
         &self,
         by: Option<&ChangeAuthor>,
         id: TransactionalId,
-        seen: SeenTxn,
+        seen: TxnPrecondition,
         max_timeout_ms: i32,
     ) -> Result<(), Refusal> {
         let before = self.describe_txn(&id).await?;

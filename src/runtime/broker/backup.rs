@@ -2,7 +2,7 @@
 
 use crate::broker::Broker;
 use crate::messages::CoordinatorMessage;
-use crate::owners::backup::{BackupPoint, BackupRefusal, FilesLookup, TailCut};
+use crate::owners::backup::{BackupFilesLookup, BackupPoint, BackupRefusal, TailTruncation};
 use crate::scheduler::router::Router;
 use oncelog_engine::{PartitionId, SortedMap};
 use std::sync::Arc;
@@ -53,7 +53,7 @@ impl Broker {
     }
 
     /// Ends a backup and returns the tails that were truncated since its point. After an error the copy is unusable.
-    pub fn end_backup(&self, number: i64) -> Result<Vec<TailCut>, BackupRefusal> {
+    pub fn end_backup(&self, number: i64) -> Result<Vec<TailTruncation>, BackupRefusal> {
         let router = Arc::clone(self.router());
         let mut ended = router.partitions.backups().end(number)?;
         let cuts = std::mem::take(&mut ended.cuts);
@@ -64,7 +64,7 @@ impl Broker {
 }
 
 /// Lists the files of the partitions that have not been opened since startup.
-fn unopened(router: &Router) -> SortedMap<PartitionId, FilesLookup> {
+fn unopened(router: &Router) -> SortedMap<PartitionId, BackupFilesLookup> {
     let starts = router.partitions.starts();
     let slots = router.partitions.all().into_iter();
     slots.filter_map(|(part, slot)| Some((part, router.partitions.unopened(&slot)?.locate(starts)))).collect()

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::group::consumer::{
-    ConsumerDescription, HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, TopicPattern,
+    ConsumerGroupDescription, HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, TopicPattern,
 };
 use oncelog_engine::group::epochs::HeartbeatError;
 use oncelog_engine::{GroupId, Refusal, SortedSet, TopicName};
@@ -77,7 +77,7 @@ impl Broker {
     pub async fn describe_consumer_groups(
         &self,
         ids: Vec<GroupId>,
-    ) -> Result<Vec<Result<ConsumerDescription, Refusal>>, Refusal> {
+    ) -> Result<Vec<Result<ConsumerGroupDescription, Refusal>>, Refusal> {
         expect_reply!(Reply::ConsumerGroups, self.query(StateQuery::ConsumerGroups(ids)).await?)
     }
 }

@@ -6,7 +6,7 @@ use crate::messages::{Command, Reply};
 use crate::owners::faults::ActiveFault;
 use crate::owners::faults::InjectedFaults;
 use oncelog_engine::catalog::TopicPlan;
-use oncelog_engine::coordinator::reset::ResetSummary;
+use oncelog_engine::coordinator::reset::BrokerResetSummary;
 use oncelog_engine::{Offset, PartitionId, Refusal, TopicId, TransactionalId};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -60,7 +60,7 @@ impl Broker {
 
     /// Deletes all topics, groups, offsets, open transactions and faults, and creates the `declared` topics in the same
     /// commit. The commit is on disk when this returns. Log files are removed later.
-    pub async fn reset(&self, declared: Vec<(TopicId, String, TopicPlan)>) -> Result<ResetSummary, Refusal> {
+    pub async fn reset(&self, declared: Vec<(TopicId, String, TopicPlan)>) -> Result<BrokerResetSummary, Refusal> {
         self.remove_faults(None).await?;
         let reset = Command::Fault(CoordinatorFault::Reset(declared));
         Ok(*expect_reply!(Reply::Reset, self.request(reset).await?)?)

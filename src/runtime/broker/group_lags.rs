@@ -19,7 +19,7 @@ use oncelog_metrics::GroupLag;
 use super::Broker;
 use super::log_ends::LogEnds;
 use crate::owners::partition::readable::ReadableLog;
-use crate::reading::next_record::NextRecord;
+use crate::reading::next_record::NextRecordSearch;
 use crate::waiting::futures::blocking;
 
 /// Within this many offsets of the last stable offset, lag is counted in records.
@@ -118,7 +118,7 @@ impl Broker {
             let is_held_long = slot.is_some_and(|slot| slot.shared.published().is_held_long(wall_ms));
             let mut left_records = None;
             let lag = lag_with_age(group.group_type, &ends, seen, is_held_long, wall_ms, &mut |unread| {
-                let mut next = NextRecord::at(unread.start);
+                let mut next = NextRecordSearch::at(unread.start);
                 match (Instant::now() < deadline && reads(part)).then(|| self.reader().readable_now(part)) {
                     Some(Some(Ok(log))) => {
                         self.search_next(&log, &mut next, unread.end, Instant::now() + SEARCH_BUDGET);
@@ -148,7 +148,7 @@ impl Broker {
     }
 
     /// Goes on with the search for the first committed record. This function blocks on disk reads.
-    pub fn search_next(&self, log: &ReadableLog, next: &mut NextRecord, end: Offset, deadline: Instant) {
+    pub fn search_next(&self, log: &ReadableLog, next: &mut NextRecordSearch, end: Offset, deadline: Instant) {
         if let Err(refusal) = self.reader().search_next(log, next, end, deadline) {
             // The read has reported any damage, and the age stays unknown.
             tracing::debug!(%refusal, part = log.part().0, "cannot find the next record of a group");
@@ -174,7 +174,7 @@ pub fn lag_with_age(
     seen: Option<&VisibleOffset>,
     is_held_long: bool,
     wall_ms: i64,
-    search: &mut dyn FnMut(Range<Offset>) -> NextRecord,
+    search: &mut dyn FnMut(Range<Offset>) -> NextRecordSearch,
 ) -> PartitionLag {
     let lag = lag_in(ends, seen, is_held_long);
     if lag.lag_stable == Some(0) {

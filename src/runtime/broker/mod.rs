@@ -30,14 +30,14 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use oncelog_clock::Clock;
 use oncelog_config::Config;
-use oncelog_engine::catalog::{BrokerLevels, Catalog, LogSettings, Topic, TopicDefaults};
+use oncelog_engine::catalog::{BrokerConfigLevels, Catalog, LogSettings, Topic, TopicDefaults};
 use oncelog_engine::client_metrics::MetricsReports;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, LeavingMember, SyncReply, SyncRequest};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::TxnAddition;
-use oncelog_engine::txn::late::{EventTick, FIRST_TICK};
+use oncelog_engine::txn::late::{ArrivalOrder, FIRST_TICK};
 use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Now, Outcome, PartitionId, Producer, Refusal, SortedMap, TopicId, TransactionalId,
 };
@@ -184,11 +184,11 @@ impl Broker {
         self.reader.clock()
     }
 
-    pub fn next_tick(&self) -> EventTick {
+    pub fn next_tick(&self) -> ArrivalOrder {
         self.ticks.load(Ordering::SeqCst)
     }
 
-    pub fn take_tick(&self) -> EventTick {
+    pub fn take_tick(&self) -> ArrivalOrder {
         self.ticks.fetch_add(1, Ordering::SeqCst)
     }
 
@@ -441,7 +441,7 @@ impl SettingsCache {
     fn get(
         &self,
         topic: &Arc<Topic>,
-        levels: &BrokerLevels,
+        levels: &BrokerConfigLevels,
         catalog: impl FnOnce() -> Arc<Catalog>,
     ) -> Arc<LogSettings> {
         if let Some((cached, settings)) = self.0.read().get(&topic.id)

@@ -4,11 +4,11 @@ use std::sync::{Arc, Weak};
 
 use oncelog_engine::catalog::ConfigEntry;
 use oncelog_engine::coordinator::share_fetches::{BegunShareFetch, SessionRequest};
-use oncelog_engine::coordinator::share_groups::{ShareProgress, WindowPlacement};
+use oncelog_engine::coordinator::share_groups::{ShareProgress, ShareStartOffset};
 use oncelog_engine::group::consumer::HeartbeatReply;
 use oncelog_engine::group::epochs::HeartbeatError;
 use oncelog_engine::group::share::{
-    AcquireAllowance, AcquiredRange, SessionView, ShareFetchTicket, ShareGroup, ShareHeartbeat, ShareOffer,
+    AcquireAllowance, AcquiredRange, ShareFetchTicket, ShareGroup, ShareHeartbeat, ShareOffer, ShareSessionView,
 };
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal};
 
@@ -19,12 +19,12 @@ use crate::scheduler::router::Router;
 
 /// Ends the share sessions of a connection when it is dropped, so that other members get their records at once.
 #[derive(Debug)]
-pub struct SessionsGuard {
+pub struct ShareSessionsGuard {
     router: Weak<Router>,
     connection: u64,
 }
 
-impl Drop for SessionsGuard {
+impl Drop for ShareSessionsGuard {
     fn drop(&mut self) {
         if let Some(router) = self.router.upgrade() {
             let command = Command::Share(Box::new(ShareCommand::Disconnected(self.connection)));
@@ -43,8 +43,8 @@ impl Broker {
         expect_reply!(ShareReply::Heartbeat, self.ask(ShareCommand::Heartbeat(group, request)).await?)?
     }
 
-    pub fn guard_share_sessions(&self, connection: u64) -> SessionsGuard {
-        SessionsGuard { router: Arc::downgrade(self.router()), connection }
+    pub fn guard_share_sessions(&self, connection: u64) -> ShareSessionsGuard {
+        ShareSessionsGuard { router: Arc::downgrade(self.router()), connection }
     }
 
     /// Updates the session and stores the acknowledgments.
@@ -56,13 +56,17 @@ impl Broker {
     pub async fn share_view(
         &self,
         ticket: ShareFetchTicket,
-        placements: Vec<WindowPlacement>,
-    ) -> Result<SessionView, Refusal> {
+        placements: Vec<ShareStartOffset>,
+    ) -> Result<ShareSessionView, Refusal> {
         expect_reply!(ShareReply::View, self.ask(ShareCommand::Look { ticket, placements }).await?)
     }
 
     /// Resolves when records may have become available that `seen` does not show. New records in a log do not count.
-    pub async fn share_view_changed(&self, ticket: ShareFetchTicket, seen: Arc<SessionView>) -> Result<(), Refusal> {
+    pub async fn share_view_changed(
+        &self,
+        ticket: ShareFetchTicket,
+        seen: Arc<ShareSessionView>,
+    ) -> Result<(), Refusal> {
         self.command(ShareCommand::Wait { ticket, seen }).await.map(drop)
     }
 

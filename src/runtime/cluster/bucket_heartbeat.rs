@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use oncelog_cluster::{HeartbeatWriter, LeaderPace};
+use oncelog_cluster::{HeartbeatWriter, LeaderIntervals};
 use oncelog_store::StoreError;
 
 use super::bucket_watch::{BucketLoss, BucketOutage, has_successor};
@@ -22,7 +22,7 @@ pub struct BucketHeartbeat {
 }
 
 impl BucketHeartbeat {
-    pub fn new(leadership: Arc<Leadership>, pace: LeaderPace) -> Self {
+    pub fn new(leadership: Arc<Leadership>, pace: LeaderIntervals) -> Self {
         Self { leadership, heartbeat_writer: HeartbeatWriter::new(pace), outage: BucketOutage::default() }
     }
 

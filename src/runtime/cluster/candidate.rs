@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::{FramePosition, MEMBER_MS, Unavailable};
-use oncelog_cluster::members::{CacheWarmth, MemberCondition};
+use oncelog_cluster::members::{BrokerCondition, CacheWarmth};
 use oncelog_cluster::{ClaimResult, DEPOSED, DatabaseBehind, JournalFollower, LeaderWriter};
 use oncelog_config::Config;
 use oncelog_engine::Now;
@@ -305,7 +305,7 @@ impl LeaderCandidate {
     }
 
     /// Renews the lease if the follower has caught up, and opens the client ports once the follower may serve. Returns
-    /// whether the follower's `MemberCondition` has changed enough to need an announcement.
+    /// whether the follower's `BrokerCondition` has changed enough to need an announcement.
     fn renew(&mut self) -> bool {
         let read = self.follower.last_read().number;
         if let Some(renewal) = self.renewal.take_if(|it| it.last <= read || is_in(Bug::LeaseRenewedWhileBehind)) {
@@ -328,10 +328,10 @@ impl LeaderCandidate {
         own.is_some_and(|own| is_news(&own.condition, &self.condition()))
     }
 
-    fn condition(&self) -> MemberCondition {
+    fn condition(&self) -> BrokerCondition {
         let standing = self.membership.standing();
         let is_isolated = self.membership.isolation().is_some();
-        MemberCondition {
+        BrokerCondition {
             standing,
             is_isolated,
             lag_ms: self.lag_ms(),
@@ -392,11 +392,11 @@ impl LeaderCandidate {
     }
 }
 
-/// Whether the `MemberCondition` has changed enough to be announced at once. The lag and the counters are ignored, because
+/// Whether the `BrokerCondition` has changed enough to be announced at once. The lag and the counters are ignored, because
 /// they change all the time.
-fn is_news(announced: &MemberCondition, current: &MemberCondition) -> bool {
+fn is_news(announced: &BrokerCondition, current: &BrokerCondition) -> bool {
     let has_readers =
-        |condition: &MemberCondition| condition.served.map(|ServedReads { partitions, .. }| partitions > 0);
+        |condition: &BrokerCondition| condition.served.map(|ServedReads { partitions, .. }| partitions > 0);
     announced.standing != current.standing
         || announced.is_isolated != current.is_isolated
         || announced.eligibility != current.eligibility

@@ -15,7 +15,7 @@ use oncelog_cluster::{
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_engine::Now;
 use oncelog_engine::known_bugs::{Bug, is_in};
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 use oncelog_store::{StoreError, restored};
 
 /// The pause between two reads of the bucket while a claim is not allowed.
@@ -191,8 +191,8 @@ impl ElectionCheck {
             };
             tracing::warn!(since_unix_ms = doubt.since_wall_ms, timeline = self.timeline.number, "{DOUBT}: {action}");
             if doubt.fences {
-                let note = LossNote::unknown(writer.replicated_state().now().wall_ms);
-                let note = LossNote { since_wall_ms: Some(doubt.since_wall_ms), ..note };
+                let note = RestoreLossNote::unknown(writer.replicated_state().now().wall_ms);
+                let note = RestoreLossNote { since_wall_ms: Some(doubt.since_wall_ms), ..note };
                 restored::put_note(&ClusterDisk::new(Arc::clone(writer)), &note)?;
             }
             writer.note_doubt(doubt)?;

@@ -1,7 +1,7 @@
 //! Decides which follower claims the lead first. All followers compare the same rows of the roster, so no two wait for
 //! each other.
 
-use oncelog_cluster::members::{CacheWarmth, MemberCondition};
+use oncelog_cluster::members::{BrokerCondition, CacheWarmth};
 
 use super::KnownMembers;
 
@@ -30,11 +30,11 @@ pub(super) fn who_claims_first(
     let row_of = |writer: i64| view.members.iter().find(|it| it.writer == writer);
     let named = resigned.and_then(row_of).and_then(|leader| leader.condition.successor);
     let warm = || view.followers().map(|(it, _)| it.condition).filter(|it| it.standing == CacheWarmth::Warm);
-    let is_far = |it: &MemberCondition| {
+    let is_far = |it: &BrokerCondition| {
         warm().any(|other| other.round_trip_us.zip(it.round_trip_us).is_some_and(|(us, own)| us + NEARER_US < own))
     };
     let is_outdone =
-        |own: &MemberCondition| is_far(own) || warm().any(|other| other.joined_at > own.joined_at && !is_far(&other));
+        |own: &BrokerCondition| is_far(own) || warm().any(|other| other.joined_at > own.joined_at && !is_far(&other));
     match named {
         Some(named) if named == node => First::This,
         Some(_) => First::NamedOrWarm,
@@ -47,13 +47,13 @@ pub(super) fn who_claims_first(
 #[cfg(test)]
 mod tests {
     use oncelog_cluster::members::CacheWarmth::{Cold, Warm};
-    use oncelog_cluster::members::{BrokerDescription, MemberContact};
+    use oncelog_cluster::members::{BrokerContact, BrokerDescription};
 
     use super::First::{Better, NamedOrWarm, This};
     use super::*;
 
-    fn row(node: i32, condition: MemberCondition) -> BrokerDescription {
-        let contact = Some(MemberContact::default());
+    fn row(node: i32, condition: BrokerCondition) -> BrokerDescription {
+        let contact = Some(BrokerContact::default());
         BrokerDescription {
             node,
             writer: node.into(),
@@ -89,9 +89,9 @@ mod tests {
                 [Better, This],
             ),
         ] {
-            let mut members = vec![row(1, MemberCondition { standing: Warm, successor, ..MemberCondition::default() })];
+            let mut members = vec![row(1, BrokerCondition { standing: Warm, successor, ..BrokerCondition::default() })];
             for (node, (standing, round_trip_us)) in (2..).zip(followers) {
-                members.push(row(node, MemberCondition { standing, round_trip_us, ..MemberCondition::default() }));
+                members.push(row(node, BrokerCondition { standing, round_trip_us, ..BrokerCondition::default() }));
             }
             let view = KnownMembers { members: members.into(), ..KnownMembers::default() };
             let asked =
@@ -111,7 +111,7 @@ mod tests {
             let member = |(node, (standing, us, joined_at))| {
                 row(
                     node,
-                    MemberCondition { standing, round_trip_us: Some(us), joined_at, ..MemberCondition::default() },
+                    BrokerCondition { standing, round_trip_us: Some(us), joined_at, ..BrokerCondition::default() },
                 )
             };
             let view = KnownMembers { members: (2..).zip(followers).map(member).collect(), ..KnownMembers::default() };

@@ -2,12 +2,12 @@
 
 use oncelog_cluster::JournalFollower;
 use oncelog_cluster::members::differences::old_member;
-use oncelog_config::{Config, LifetimeSettings};
+use oncelog_config::{Config, RetentionSettings};
 use oncelog_engine::SortedSet;
 use oncelog_engine::access::{AccessRules, Acl};
 
 use super::{
-    AclStrictness, BrokerDescription, CacheWarmth, KnownMembers, LeadEligibility, MemberContact, MemberSettings,
+    AclStrictness, BrokerContact, BrokerDescription, CacheWarmth, KnownMembers, LeadEligibility, PublishedSettings,
 };
 use crate::policy::withdrawn;
 
@@ -24,7 +24,7 @@ pub(super) fn assess(
     follower: &JournalFollower,
     view: &KnownMembers,
     access: Option<&AccessRules>,
-    last_leader: Option<&MemberSettings>,
+    last_leader: Option<&PublishedSettings>,
 ) -> Option<Ineligible> {
     // Only a broker that is still joining refuses to work with an old member. Otherwise starting one old broker would
     // stop the brokers that already serve clients.
@@ -40,7 +40,7 @@ pub(super) fn assess(
         .or_else(|| declarations(config, access?))
 }
 
-fn keeps_less(config: &Config, in_force: &LifetimeSettings) -> Option<Ineligible> {
+fn keeps_less(config: &Config, in_force: &RetentionSettings) -> Option<Ineligible> {
     let why = format!("this broker neither serves nor leads, because {}", config.check_lifetimes(in_force).err()?);
     Some(Ineligible { eligibility: LeadEligibility::KeepsLess, why })
 }
@@ -81,7 +81,7 @@ fn lax_acls(own: AclStrictness, cluster: AclStrictness) -> Option<Ineligible> {
     (own < cluster).then(|| Ineligible { eligibility: LeadEligibility::LaxAcls, why: why() })
 }
 
-fn shared_address(node: i32, contact: &MemberContact, view: &KnownMembers) -> Option<Ineligible> {
+fn shared_address(node: i32, contact: &BrokerContact, view: &KnownMembers) -> Option<Ineligible> {
     // Of two brokers that advertise the same address, the one that already serves clients keeps the address. If both or
     // neither serve, the lower node id keeps it.
     let goes_first = |other: &&BrokerDescription| match (other.condition.standing > CacheWarmth::Joining, view.is_open)

@@ -44,7 +44,7 @@ pub struct LogOpening {
     topic: Arc<Topic>,
     row: PartitionRow,
     starts: Incarnations,
-    /// Whether the `ReplicatedState` had a `LossNote` of a restore when `view` was made. Only then can the log still
+    /// Whether the `ReplicatedState` had a `RestoreLossNote` of a restore when `view` was made. Only then can the log still
     /// lack the gap in its offsets that a restore leaves.
     had_loss_notes: bool,
 }

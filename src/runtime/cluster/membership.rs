@@ -12,13 +12,13 @@ use parking_lot::Mutex;
 use tokio::sync::{SetOnce, watch};
 
 use oncelog_cluster::ClusterTiming;
-use oncelog_cluster::backend::MemberRoster;
+use oncelog_cluster::backend::BrokerRoster;
 use oncelog_cluster::members::differences::{differences, unfit_members};
-use oncelog_cluster::members::settings::MemberSettings;
-use oncelog_cluster::members::{BrokerDescription, CacheWarmth, LeadEligibility, MemberContact};
+use oncelog_cluster::members::settings::PublishedSettings;
+use oncelog_cluster::members::{BrokerContact, BrokerDescription, CacheWarmth, LeadEligibility};
 use oncelog_engine::SortedMap;
 use oncelog_metrics::Metrics;
-use oncelog_store::meta::ClientRules;
+use oncelog_store::meta::FollowerAccessRules;
 
 use super::bucket_watch::BucketOutage;
 use super::eligibility::Ineligible;
@@ -71,7 +71,7 @@ impl KnownMembers {
     }
 
     /// The followers that serve clients.
-    pub fn followers(&self) -> impl Iterator<Item = (&BrokerDescription, &MemberContact)> {
+    pub fn followers(&self) -> impl Iterator<Item = (&BrokerDescription, &BrokerContact)> {
         let serving = self.members.iter().filter(|it| !it.leads && it.condition.standing > CacheWarmth::Joining);
         serving.filter_map(|member| Some((member, member.contact.as_ref()?)))
     }
@@ -80,9 +80,9 @@ impl KnownMembers {
 pub struct ClusterMembership {
     timing: Arc<dyn ClusterTiming>,
     /// This broker's settings that the members compare with each other.
-    settings: Arc<MemberSettings>,
+    settings: Arc<PublishedSettings>,
     /// Those of the last leader that this broker has followed.
-    leaders_settings: Mutex<Option<Arc<MemberSettings>>>,
+    leaders_settings: Mutex<Option<Arc<PublishedSettings>>>,
     ineligible: Mutex<Option<Ineligible>>,
     view: watch::Sender<KnownMembers>,
     pub logs: FollowedLogs,
@@ -90,7 +90,7 @@ pub struct ClusterMembership {
     away: Mutex<SortedMap<i32, i64>>,
     /// The last known tunnel certificate of each registered broker, by node id.
     certificates: Mutex<SortedMap<i32, [u8; 32]>>,
-    rules: watch::Sender<Option<Arc<ClientRules>>>,
+    rules: watch::Sender<Option<Arc<FollowerAccessRules>>>,
     lease_end_mono_ms: AtomicI64,
     /// Until when this follower counts as up to date with the journal. Unlike a lease, this needs no row in the roster.
     current_until_mono_ms: AtomicI64,
@@ -119,7 +119,7 @@ pub struct ClusterMembership {
 }
 
 impl ClusterMembership {
-    pub fn new(timing: Arc<dyn ClusterTiming>, settings: Arc<MemberSettings>) -> Self {
+    pub fn new(timing: Arc<dyn ClusterTiming>, settings: Arc<PublishedSettings>) -> Self {
         Self {
             timing,
             settings,
@@ -224,7 +224,7 @@ impl ClusterMembership {
         self.leaves.wait().await;
     }
 
-    pub(super) fn set_members(&self, roster: &MemberRoster) {
+    pub(super) fn set_members(&self, roster: &BrokerRoster) {
         let members = BrokerDescription::all(roster);
         let now_ms = self.timing.now().mono_ms;
         let mut away = self.away.lock();
@@ -243,7 +243,7 @@ impl ClusterMembership {
         });
     }
 
-    fn note_certificates<'a>(&self, roster: &MemberRoster, described: impl Iterator<Item = &'a BrokerDescription>) {
+    fn note_certificates<'a>(&self, roster: &BrokerRoster, described: impl Iterator<Item = &'a BrokerDescription>) {
         let mut known = self.certificates.lock();
         known.extend(described.filter_map(|member| Some((member.node, member.contact.as_ref()?.certificate))));
         known.retain(|node, _| roster.members.iter().chain(&roster.absent).any(|row| row.node == *node));
@@ -255,12 +255,12 @@ impl ClusterMembership {
         self.certificates.lock().values().any(|known| known == certificate)
     }
 
-    pub fn settings(&self) -> &MemberSettings {
+    pub fn settings(&self) -> &PublishedSettings {
         &self.settings
     }
 
     /// Returns the settings of the last other leader that this was called for, also once that leader is gone.
-    pub fn last_leaders_settings(&self) -> Option<Arc<MemberSettings>> {
+    pub fn last_leaders_settings(&self) -> Option<Arc<PublishedSettings>> {
         let view = self.view();
         let mut known = self.leaders_settings.lock();
         let leader = view.members.iter().find(|member| CurrentLeader::Other(member.writer) == view.lead);
@@ -307,7 +307,7 @@ impl ClusterMembership {
 
     /// Returns this broker's copy of the ACLs and credentials, or `None` until the broker has joined the cluster.
     /// Before authenticating a client with them, also check for an [`outage`](Self::outage).
-    pub fn rules(&self) -> Option<Arc<ClientRules>> {
+    pub fn rules(&self) -> Option<Arc<FollowerAccessRules>> {
         self.rules.borrow().clone()
     }
 
@@ -316,7 +316,7 @@ impl ClusterMembership {
         drop(self.rules.subscribe().wait_for(|rules| rules.as_ref().is_some_and(|it| !it.access.has_user(user))).await);
     }
 
-    pub(super) fn set_rules(&self, rules: ClientRules) {
+    pub(super) fn set_rules(&self, rules: FollowerAccessRules) {
         self.rules.send_replace(Some(Arc::new(rules)));
     }
 

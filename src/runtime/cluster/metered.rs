@@ -8,7 +8,7 @@ use bytes::Bytes;
 use oncelog_clock::Clock;
 use oncelog_cluster::ConnectDatabase;
 use oncelog_cluster::backend::{
-    BucketObjects, ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, ListedObject, MemberRoster,
+    BrokerRoster, BucketObjects, ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, ListedObject,
     RosterRow, SharedJournal, Unavailable,
 };
 use oncelog_metrics::{BucketOperation, Metrics};
@@ -72,7 +72,7 @@ impl SharedJournal for Metered<Box<dyn SharedJournal>> {
         self.inner.trim(at)
     }
 
-    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<MemberRoster, Unavailable> {
+    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<BrokerRoster, Unavailable> {
         self.inner.announce(me, leads)
     }
 

@@ -52,14 +52,14 @@ pub use membership::{ClusterMembership, CurrentLeader, HOLD_MS, KnownMembers, LI
 pub use metered::{metered_journal, metered_objects};
 pub use warming::{PASS_MS, WarmingJob};
 
-pub use oncelog_cluster::members::settings::{AclStrictness, LoginMethod, MemberSettings};
+pub use oncelog_cluster::members::settings::{AclStrictness, LoginMethod, PublishedSettings};
 pub use oncelog_cluster::members::{
-    BrokerDescription, BucketAccess, CacheWarmth, LeadEligibility, MemberAddress, MemberContact, ServedReads,
+    BrokerAddress, BrokerContact, BrokerDescription, BucketAccess, CacheWarmth, LeadEligibility, ServedReads,
 };
-pub use oncelog_store::meta::ClientRules;
+pub use oncelog_store::meta::FollowerAccessRules;
 
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::MemberRoster;
+use oncelog_cluster::backend::BrokerRoster;
 use oncelog_cluster::{ClusterTiming, ReplicatedState, TransferLimits};
 use oncelog_config::Config;
 use oncelog_engine::Now;
@@ -107,7 +107,7 @@ fn announce_ms(lease_ms: i64) -> i64 {
 /// Updates the cluster metrics and the `ClusterMembership` after an announcement by a leader or a follower.
 fn report(
     replicated_state: &ReplicatedState,
-    roster: Option<&MemberRoster>,
+    roster: Option<&BrokerRoster>,
     membership: &ClusterMembership,
     metrics: &Metrics,
 ) {

@@ -5,7 +5,7 @@
 //! for the next purge, and the old objects stay for `cluster.history_ms` after that purge. So the purge itself may take
 //! the remaining half.
 
-use oncelog_cluster::{BucketPurge, LeaderWriter, PurgeNeed};
+use oncelog_cluster::{BucketPurge, LeaderWriter, NextPurgeStep};
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
 
@@ -30,7 +30,7 @@ enum Stage {
     Idle,
     Running {
         purge: Box<BucketPurge>,
-        need: PurgeNeed,
+        need: NextPurgeStep,
         late_mono_ms: i64,
     },
 }
@@ -58,7 +58,7 @@ impl Purger {
     pub(super) fn interval_ms(&self, usual_ms: i64, now: Now) -> i64 {
         match self.stage {
             Stage::AwaitingCheckpoint => usual_ms,
-            Stage::Running { need: PurgeNeed::Checkpoint, late_mono_ms, .. } => {
+            Stage::Running { need: NextPurgeStep::Checkpoint, late_mono_ms, .. } => {
                 usual_ms.min(if now.mono_ms < late_mono_ms { REPACKING_MS } else { LATE_MS })
             }
             Stage::Idle | Stage::Running { .. } => i64::MAX,
@@ -73,14 +73,14 @@ impl Purger {
         if matches!(self.stage, Stage::Idle) && self.is_due(writer, now) {
             let purge = Box::new(BucketPurge::begin(writer)?);
             let late_mono_ms = now.mono_ms + self.history_ms / 4;
-            self.stage = Stage::Running { purge, need: PurgeNeed::Step, late_mono_ms };
+            self.stage = Stage::Running { purge, need: NextPurgeStep::Step, late_mono_ms };
         }
         let Stage::Running { purge, need, .. } = &mut self.stage else { return Ok(false) };
         match run_steps(purge, writer) {
-            Ok(PurgeNeed::Nothing) => self.stage = Stage::AwaitingCheckpoint,
+            Ok(NextPurgeStep::Nothing) => self.stage = Stage::AwaitingCheckpoint,
             Ok(next) => {
                 *need = next;
-                return Ok(next == PurgeNeed::Step);
+                return Ok(next == NextPurgeStep::Step);
             }
             // No warning is needed, because the next checkpoint reports an unavailable bucket.
             Err(StoreError::Busy(_)) => self.not_before_mono_ms = now.mono_ms + RETRY_MS,
@@ -104,13 +104,13 @@ impl Purger {
 
 /// Runs up to `STEPS` steps. Stops early when the purge has finished reading the checkpoint's pages, because garbage
 /// collection can begin only while the purge reads none.
-fn run_steps(purge: &mut BucketPurge, writer: &LeaderWriter) -> Result<PurgeNeed, StoreError> {
+fn run_steps(purge: &mut BucketPurge, writer: &LeaderWriter) -> Result<NextPurgeStep, StoreError> {
     for _ in 0..STEPS {
         let was_reading = purge.is_reading_pages();
         let need = purge.step(writer)?;
-        if need != PurgeNeed::Step || was_reading && !purge.is_reading_pages() {
+        if need != NextPurgeStep::Step || was_reading && !purge.is_reading_pages() {
             return Ok(need);
         }
     }
-    Ok(PurgeNeed::Step)
+    Ok(NextPurgeStep::Step)
 }

@@ -1,18 +1,20 @@
 //! The dead-letter writer writes the dead letters of all share groups, one batch at a time (G-709).
 //!
 //! It keeps nothing that a crash could lose: `engine/group/share/window/dead.rs` explains why a batch can be repeated.
-//! Its requests go through a [`BrokerCalls`], so the simulator runs this same code.
+//! Its requests go through a [`DeadLetterCalls`], so the simulator runs this same code.
 
 pub mod task;
 
 use oncelog_config::Config;
-use oncelog_engine::batch::check::KeyRule;
+use oncelog_engine::batch::check::KeyRequirement;
 use oncelog_engine::batch::{BatchHeader, build};
-use oncelog_engine::catalog::{BrokerLevels, CreateTopic, LogSettings};
-use oncelog_engine::coordinator::dead_letters::{LetterReport, OwedLetters};
+use oncelog_engine::catalog::{BrokerConfigLevels, CreateTopic, LogSettings};
+use oncelog_engine::coordinator::dead_letters::{DeadLetterReport, OwedDeadLetters};
 use oncelog_engine::coordinator::offsets::OffsetKey;
-use oncelog_engine::group::share::letters::{ENABLE_CONFIG, LetterEnvelope, LetterPacker, NoTopic};
-use oncelog_engine::group::share::{DeadRun, PendingBatch};
+use oncelog_engine::group::share::letters::{
+    DeadLetterBatchRules, DeadLetterBatcher, ENABLE_CONFIG, NoDeadLetterTopic,
+};
+use oncelog_engine::group::share::{DeadLetterRange, PendingDeadLetters};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::LAST_EPOCH;
@@ -23,11 +25,11 @@ use crate::messages::{Command, Reply, ShareCommand, ShareReply};
 
 /// What the dead-letter writer needs of a broker.
 #[expect(async_fn_in_trait, reason = "the simulator's futures are not Send")]
-pub trait BrokerCalls {
+pub trait DeadLetterCalls {
     async fn request(&self, command: Command) -> Result<Reply, Refusal>;
 
     /// Completes the batch with the records of this partition.
-    async fn pack(&self, from: PartitionId, packing: LetterPacker) -> Result<LetterPacker, Refusal>;
+    async fn pack(&self, from: PartitionId, packing: DeadLetterBatcher) -> Result<DeadLetterBatcher, Refusal>;
 
     /// Returns when the batch is on disk.
     async fn append(&self, to: PartitionId, batch: ValidatedBatch) -> Result<(), Refusal>;
@@ -41,7 +43,7 @@ pub struct DeadLetterWriter<P> {
     calls: P,
     prefix: String,
     creates_topics: bool,
-    levels: BrokerLevels,
+    levels: BrokerConfigLevels,
     max_batch_bytes: usize,
     /// The producer of the next pending batch. Each pending batch has an epoch of its own, so no sequence must be remembered.
     next_producer: Option<Producer>,
@@ -60,7 +62,7 @@ fn max_batch_bytes(config: &Config) -> usize {
     (config.memory.answer_bytes / 8).clamp(2 << 20, 32 << 20)
 }
 
-impl<P: BrokerCalls> DeadLetterWriter<P> {
+impl<P: DeadLetterCalls> DeadLetterWriter<P> {
     pub fn new(calls: P, config: &Config) -> Self {
         Self {
             calls,
@@ -88,15 +90,19 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
         }
     }
 
-    async fn deliver(&mut self, owed: &OwedLetters) -> Result<(), Refusal> {
+    async fn deliver(&mut self, owed: &OwedDeadLetters) -> Result<(), Refusal> {
         if let Some(pending_batch) = &owed.pending_batch {
             return self.repeat(owed, pending_batch).await;
         }
-        let found = owed.config.as_ref().ok_or(NoTopic::NotNamed).and_then(|it| it.topic(&owed.catalog, &self.prefix));
+        let found = owed
+            .config
+            .as_ref()
+            .ok_or(NoDeadLetterTopic::NotNamed)
+            .and_then(|it| it.topic(&owed.catalog, &self.prefix));
         let topic = match found {
             Ok(topic) => topic,
-            Err(NoTopic::Missing(name)) if self.creates_topics => return self.create(owed, name).await,
-            Err(why) => return self.report(owed, LetterReport::Undeliverable(owed.runs.clone(), why)).await,
+            Err(NoDeadLetterTopic::Missing(name)) if self.creates_topics => return self.create(owed, name).await,
+            Err(why) => return self.report(owed, DeadLetterReport::Undeliverable(owed.runs.clone(), why)).await,
         };
         let index = owed.origin.partition.checked_rem(topic.partition_count());
         let to = index.and_then(|index| topic.part(index)).ok_or(Refusal::UnknownTopicOrPartition)?;
@@ -107,17 +113,17 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
             Some(producer) => producer,
             None => self.new_producer().await?,
         };
-        let pending_batch = PendingBatch { to, producer, runs: packed.runs.clone() };
-        self.report(owed, LetterReport::Shipping(pending_batch.clone())).await?;
+        let pending_batch = PendingDeadLetters { to, producer, runs: packed.runs.clone() };
+        self.report(owed, DeadLetterReport::Shipping(pending_batch.clone())).await?;
         self.send(owed, &pending_batch, packed, &settings).await?;
         self.next_producer = (producer.epoch < LAST_EPOCH).then(|| Producer { epoch: producer.epoch + 1, ..producer });
         Ok(())
     }
 
-    async fn repeat(&self, owed: &OwedLetters, pending_batch: &PendingBatch) -> Result<(), Refusal> {
+    async fn repeat(&self, owed: &OwedDeadLetters, pending_batch: &PendingDeadLetters) -> Result<(), Refusal> {
         let target = owed.catalog.part(pending_batch.to).filter(|_| !is_in(Bug::PendingBatchNotRepeated));
         let Some((topic, _)) = target else {
-            return self.report(owed, LetterReport::Refused(pending_batch.producer)).await;
+            return self.report(owed, DeadLetterReport::Refused(pending_batch.producer)).await;
         };
         let settings = topic.settings.in_effect(&self.levels);
         let packed = self.pack(owed, &pending_batch.runs, &settings).await?;
@@ -126,17 +132,17 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
 
     async fn pack(
         &self,
-        owed: &OwedLetters,
-        runs: &[DeadRun],
+        owed: &OwedDeadLetters,
+        runs: &[DeadLetterRange],
         settings: &LogSettings,
-    ) -> Result<LetterPacker, Refusal> {
+    ) -> Result<DeadLetterBatcher, Refusal> {
         let allowed = usize::try_from(settings.max_message_bytes.min(settings.segment_bytes)).unwrap_or(0);
-        let envelope = LetterEnvelope {
+        let envelope = DeadLetterBatchRules {
             max_bytes: allowed.min(self.max_batch_bytes),
-            keys: if settings.cleanup.compacts() { KeyRule::Needed } else { KeyRule::Optional },
+            keys: if settings.cleanup.compacts() { KeyRequirement::Needed } else { KeyRequirement::Optional },
             is_repeated: owed.pending_batch.is_some(),
         };
-        let mut packing = LetterPacker::new(owed.origin.clone(), runs, envelope);
+        let mut packing = DeadLetterBatcher::new(owed.origin.clone(), runs, envelope);
         if owed.config.as_ref().is_some_and(|config| config.copies) {
             return self.calls.pack(owed.key.part, packing).await;
         }
@@ -148,16 +154,20 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
 
     async fn send(
         &self,
-        owed: &OwedLetters,
-        pending_batch: &PendingBatch,
-        packed: LetterPacker,
+        owed: &OwedDeadLetters,
+        pending_batch: &PendingDeadLetters,
+        packed: DeadLetterBatcher,
         settings: &LogSettings,
     ) -> Result<(), Refusal> {
-        let PendingBatch { to, producer, .. } = *pending_batch;
+        let PendingDeadLetters { to, producer, .. } = *pending_batch;
         let wall_ms = self.calls.wall_ms();
         let records = packed.letters;
-        let letters =
-            build::BatchToWrite { producer: (producer.id, producer.epoch, 0), transactional: false, wall_ms, records };
+        let letters = build::UnencodedBatch {
+            producer: (producer.id, producer.epoch, 0),
+            transactional: false,
+            wall_ms,
+            records,
+        };
         let bytes = letters.encode().ok_or(Refusal::MessageTooLarge)?;
         drop(letters);
         let header = BatchHeader::read(&bytes).ok_or(Refusal::CorruptMessage)?;
@@ -165,21 +175,22 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
         let batch =
             ValidatedBatch { header, bytes, id: None, durable: true, timestamp_type, protocol: TxnProtocol::Classic };
         match self.calls.append(to, batch).await {
-            Ok(()) => self.report(owed, LetterReport::Arrived(producer)).await,
+            Ok(()) => self.report(owed, DeadLetterReport::Arrived(producer)).await,
             // Only a client that has used this producer id causes these. A letter may then be written twice, but is not lost.
             Err(refusal @ (Refusal::InvalidProducerEpoch | Refusal::OutOfOrderSequence)) => {
-                self.report(owed, LetterReport::Refused(producer)).await.and(Err(refusal))
+                self.report(owed, DeadLetterReport::Refused(producer)).await.and(Err(refusal))
             }
             Err(refusal) => Err(refusal),
         }
     }
 
-    async fn create(&self, owed: &OwedLetters, name: String) -> Result<(), Refusal> {
+    async fn create(&self, owed: &OwedDeadLetters, name: String) -> Result<(), Refusal> {
         let configs = vec![(ENABLE_CONFIG.to_owned(), Some("true".to_owned()))];
         match self.calls.create_topic(CreateTopic { configs, ..CreateTopic::by_defaults(&name) }).await {
             // No later attempt could succeed either.
             Err(Refusal::InvalidTopic) => {
-                self.report(owed, LetterReport::Undeliverable(owed.runs.clone(), NoTopic::Missing(name))).await
+                self.report(owed, DeadLetterReport::Undeliverable(owed.runs.clone(), NoDeadLetterTopic::Missing(name)))
+                    .await
             }
             created => created,
         }
@@ -190,7 +201,7 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
         expect_reply!(Reply::Producer, self.calls.request(init).await?)
     }
 
-    async fn report(&self, owed: &OwedLetters, report: LetterReport) -> Result<(), Refusal> {
+    async fn report(&self, owed: &OwedDeadLetters, report: DeadLetterReport) -> Result<(), Refusal> {
         self.ask(ShareCommand::Letters(owed.key.clone(), report)).await.map(drop)
     }
 

@@ -9,10 +9,10 @@ use tokio::sync::watch;
 use oncelog_config::Config;
 use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::catalog::CreateTopic;
-use oncelog_engine::group::share::letters::LetterPacker;
+use oncelog_engine::group::share::letters::DeadLetterBatcher;
 use oncelog_engine::{PartitionId, Refusal};
 
-use super::{BrokerCalls, DeadLetterWriter, max_batch_bytes};
+use super::{DeadLetterCalls, DeadLetterWriter, max_batch_bytes};
 use crate::broker::{Broker, ValidatedBatch};
 use crate::messages::{Command, Reply};
 use crate::owners::partition::readable::ReadableLog;
@@ -60,12 +60,12 @@ struct OnBroker {
     max_batch_bytes: usize,
 }
 
-impl BrokerCalls for OnBroker {
+impl DeadLetterCalls for OnBroker {
     async fn request(&self, command: Command) -> Result<Reply, Refusal> {
         self.broker.request(command).await
     }
 
-    async fn pack(&self, from: PartitionId, packing: LetterPacker) -> Result<LetterPacker, Refusal> {
+    async fn pack(&self, from: PartitionId, packing: DeadLetterBatcher) -> Result<DeadLetterBatcher, Refusal> {
         let log = self.broker.reader().readable(from).await?;
         let broker = Arc::clone(&self.broker);
         let max_bytes = self.max_batch_bytes;
@@ -109,9 +109,9 @@ impl BrokerCalls for OnBroker {
 fn copy_records(
     broker: &Broker,
     log: &ReadableLog,
-    mut packing: LetterPacker,
+    mut packing: DeadLetterBatcher,
     max_bytes: usize,
-) -> Result<LetterPacker, Refusal> {
+) -> Result<DeadLetterBatcher, Refusal> {
     let bounds = whole_bounds(&log.published)?;
     // A batch that is too large is not read again for each of its records.
     let mut passed = bounds.log_start;

@@ -52,18 +52,18 @@ pub struct ConnectedClients {
     pub clients: ClientRegistry,
     pub(crate) has_had_any: AtomicBool,
     pub(crate) has_had_application: AtomicBool,
-    pub(crate) expected: ExpectedProducers,
+    pub(crate) expected: ProducersAtStartup,
 }
 
 /// The producers whose transactions were open at startup. They reconnect from new addresses and may keep producing
 /// without contacting the coordinator, so the first request of each is reported to it.
 #[derive(Debug, Default)]
-pub struct ExpectedProducers {
+pub struct ProducersAtStartup {
     left: AtomicUsize,
     producers: Mutex<SortedMap<TransactionalId, Producer>>,
 }
 
-impl ExpectedProducers {
+impl ProducersAtStartup {
     pub(crate) fn add(&self, id: &TransactionalId, producer: Producer) {
         let mut producers = self.producers.lock();
         producers.insert(id.clone(), producer);
@@ -253,7 +253,7 @@ mod tests {
     #[test]
     fn a_producer_is_expected_until_it_reconnects_or_its_transaction_ends() {
         let (expected, id, other) =
-            (ExpectedProducers::default(), TransactionalId::from("id"), TransactionalId::from("other"));
+            (ProducersAtStartup::default(), TransactionalId::from("id"), TransactionalId::from("other"));
         let (owner, zombie) = (Producer { id: 1, epoch: 3 }, Producer { id: 1, epoch: 2 });
         expected.add(&id, owner);
         expected.add(&other, owner);

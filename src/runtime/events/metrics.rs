@@ -7,8 +7,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use oncelog_config::Durability;
-use oncelog_engine::coordinator::dead_letters::BuriedRecords;
-use oncelog_engine::group::share::DeadRun;
+use oncelog_engine::coordinator::dead_letters::DeadLetteredRecords;
+use oncelog_engine::group::share::DeadLetterRange;
 use oncelog_engine::txn::end::{EndCause, MarkerState, PendingMarkers};
 use oncelog_engine::{Now, Outcome, PartitionId, Refusal, SortedMap};
 use oncelog_metrics::{
@@ -71,9 +71,9 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
         Event::EntryDropped { .. } => metrics.history_entry_dropped(),
         Event::DeliveriesEnded { tally } => metrics.deliveries_ended(tally),
         Event::GivenUp(ref given_up) => {
-            let (_, BuriedRecords { runs, dropped }) = &**given_up;
+            let (_, DeadLetteredRecords { runs, dropped }) = &**given_up;
             let fate = if dropped.is_some() { GivenUpFate::Dropped } else { GivenUpFate::DeadLetter };
-            metrics.records_given_up(fate, DeadRun::records(runs).unsigned_abs());
+            metrics.records_given_up(fate, DeadLetterRange::records(runs).unsigned_abs());
         }
         Event::Completed { decision_id, now } => {
             if let Some(timer) = timers.lock().get_mut(&decision_id) {

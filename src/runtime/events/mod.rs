@@ -23,11 +23,11 @@ use parking_lot::Mutex;
 use oncelog_config::Durability;
 use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::coordinator::clients::TxnClient;
-use oncelog_engine::coordinator::dead_letters::BuriedRecords;
+use oncelog_engine::coordinator::dead_letters::DeadLetteredRecords;
 use oncelog_engine::coordinator::overtaking::OvertakingCommit;
 use oncelog_engine::coordinator::unfinished::NumberedTxn;
-use oncelog_engine::group::share::letters::LetterOrigin;
-use oncelog_engine::group::share::{DeadRun, DeliveryTally, GiveUpCause};
+use oncelog_engine::group::share::letters::DeadLetterOrigin;
+use oncelog_engine::group::share::{DeadLetterRange, DeliveryTally, GiveUpCause};
 use oncelog_engine::group::{DepartureReason, MemberDeparture};
 use oncelog_engine::pauses::{BrokerPause, PauseCause};
 use oncelog_engine::txn::end::{EndCause, PendingMarkers};
@@ -39,7 +39,7 @@ use oncelog_metrics::{Metrics, PreviousClient, SequenceError};
 
 use crate::events::fencing::{ConnectedClients, FencingEvent, FencingLog};
 use crate::events::timelines::TxnTimelines;
-use crate::events::warnings::WarningLog;
+use crate::events::warnings::WarningThrottle;
 use crate::messages::MarkerStatus;
 
 /// The limit on groups for which unguarded offsets are logged.
@@ -117,7 +117,7 @@ pub enum Event<'a> {
     /// Records of a share group were acknowledged or taken back.
     DeliveriesEnded { tally: DeliveryTally },
     /// Records that a share group has given up are in its dead-letter topic, or are dropped.
-    GivenUp(Box<(LetterOrigin, BuriedRecords)>),
+    GivenUp(Box<(DeadLetterOrigin, DeadLetteredRecords)>),
 }
 
 /// A stored decision to commit or abort transaction `number`.
@@ -159,7 +159,7 @@ pub trait TxnTracer: Send + Sync {
 pub struct EventReaders {
     metrics: Arc<Metrics>,
     timers: Arc<metrics::PhaseTimers>,
-    warnings: Arc<WarningLog>,
+    warnings: Arc<WarningThrottle>,
     fencings: Arc<FencingLog>,
     tracer: Option<Arc<dyn TxnTracer>>,
     timelines: Option<Arc<TxnTimelines>>,
@@ -239,7 +239,7 @@ impl EventReaders {
         &self.metrics
     }
 
-    pub fn warnings(&self) -> &WarningLog {
+    pub fn warnings(&self) -> &WarningThrottle {
         &self.warnings
     }
 
@@ -409,20 +409,20 @@ fn log_member_lost(
 
 /// This line is the only trace of the records, so it has no rate limit of its own.
 fn log_dropped(
-    LetterOrigin { group, topic, partition, .. }: &LetterOrigin,
-    BuriedRecords { runs, dropped }: &BuriedRecords,
+    DeadLetterOrigin { group, topic, partition, .. }: &DeadLetterOrigin,
+    DeadLetteredRecords { runs, dropped }: &DeadLetteredRecords,
 ) {
     let Some(why) = dropped else { return };
     let group = group.as_str();
     let topic = topic.as_str();
     for cause in [GiveUpCause::Rejected, GiveUpCause::Exhausted] {
-        let runs: Vec<DeadRun> = runs.iter().filter(|run| run.cause == cause).cloned().collect();
-        let range = |run: &DeadRun| match (run.offsets.start, run.offsets.end - 1) {
+        let runs: Vec<DeadLetterRange> = runs.iter().filter(|run| run.cause == cause).cloned().collect();
+        let range = |run: &DeadLetterRange| match (run.offsets.start, run.offsets.end - 1) {
             (first, last) if first == last => first.to_string(),
             (first, last) => format!("{first}-{last}"),
         };
         if !runs.is_empty() {
-            let records = DeadRun::records(&runs);
+            let records = DeadLetterRange::records(&runs);
             let offsets = runs.iter().map(range).collect::<Vec<_>>().join(",");
             tracing::warn!(
                 group, topic, partition, %offsets, records, cause = cause.name(),

@@ -12,7 +12,7 @@ const SILENCE_MS: i64 = 10_000;
 
 /// The time at which each warning was last logged.
 #[derive(Debug, Default)]
-pub struct WarningLog(Mutex<SortedMap<&'static str, LastLogged>>);
+pub struct WarningThrottle(Mutex<SortedMap<&'static str, LastLogged>>);
 
 #[derive(Debug)]
 struct LastLogged {
@@ -20,7 +20,7 @@ struct LastLogged {
     silenced: u64,
 }
 
-impl WarningLog {
+impl WarningThrottle {
     /// Logs a failed operation. The rate limit is shared by all partitions.
     pub(crate) fn storage_error(&self, what: &'static str, part: PartitionId, error: &StoreError, now: Now) {
         if let Some(silenced) = self.admits(what, now) {
@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn a_warning_counts_the_suppressed_ones() {
-        let warnings = WarningLog::default();
+        let warnings = WarningThrottle::default();
         for (what, mono_ms, want) in [
             ("append", 0, Some(0)),
             ("append", 1, None),

@@ -10,10 +10,10 @@ use oncelog_clock::Clock;
 use oncelog_cluster::{ClusterDisk, ClusterRows};
 use oncelog_config::{Config, Durability};
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::catalog::{BrokerLevels, Catalog, NameCase, ReplicationPolicy, TopicDefaults};
+use oncelog_engine::catalog::{BrokerConfigLevels, Catalog, NameCase, ReplicationPolicy, TopicDefaults};
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::coordinator::rows::PartitionRow;
-use oncelog_engine::coordinator::{CoordinatorLimits, JobPortions};
+use oncelog_engine::coordinator::{CoordinatorLimits, WorkPerTurn};
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::log::{Incarnations, RetentionLimits, SegmentSettings};
 use oncelog_engine::partition::TxnProtocol;
@@ -26,13 +26,13 @@ use oncelog_store::journal::{self, Journal};
 use oncelog_store::mem_disk::MemDisk;
 use oncelog_store::meta::{BootFacts, CacheTrust, CoordinatorStore, DirContents, MetaDb, WalFile};
 
-use super::store::{Buggy, FakeDb};
+use super::store::{BuggyStore, FakeDb};
 use super::{Db, Harness, HarnessPartition};
 use crate::events::EventReaders;
 use crate::messages::{CoordinatorMessage, Outgoing, PartitionConfig, PartitionMessage};
 use crate::owners::coordinator::{Coordinator, CoordinatorSettings};
 use crate::owners::group_commit::{CommitStorage, FlushRows, GroupCommit};
-use crate::owners::partition::load::PartitionSource;
+use crate::owners::partition::load::PartitionOpenArgs;
 use crate::owners::partition::{PartitionSettings, RECOVERY_POINT_BYTES, UnverifiedTotal};
 use crate::recovery::startup::{DataDir, RecoveredState, RecoveryInputs, RowStore, replay_journal};
 use crate::scheduler::partitions::PartitionTable;
@@ -50,7 +50,7 @@ pub struct HarnessOptions {
     pub segment_bytes: u32,
     pub recovery_point_bytes: u64,
     pub limits: SpaceLimits,
-    pub portions: JobPortions,
+    pub portions: WorkPerTurn,
     /// Those of the disk that the harness creates.
     pub sizes: StoreSizes,
     /// It follows from the harness's [`Db`].
@@ -75,7 +75,7 @@ impl Default for HarnessOptions {
             segment_bytes: 1 << 20,
             recovery_point_bytes: RECOVERY_POINT_BYTES,
             limits: SpaceLimits::OFF,
-            portions: JobPortions { rows_per_commit: 3, ..JobPortions::default() },
+            portions: WorkPerTurn { rows_per_commit: 3, ..WorkPerTurn::default() },
             sizes: StoreSizes { threads: 1, ..StoreSizes::REAL },
             is_cluster: false,
             history: HistorySetting::Off,
@@ -190,7 +190,7 @@ impl Harness {
             defaults: coordinator_settings(&options, self.incarnation).topics,
             limits: CoordinatorLimits { portions: options.portions, ..CoordinatorLimits::default() },
             wrap_store: Box::new(|store, rows| self.wrapped(store, rows)),
-            source: &|catalog, row| Some(PartitionSource { clean, ..source(&disk, &options, catalog, row)? }),
+            source: &|catalog, row| Some(PartitionOpenArgs { clean, ..source(&disk, &options, catalog, row)? }),
             busy_pause: Duration::ZERO,
         };
         let RecoveredState { state, store, settings, partitions, part_settings, .. } = recovery.run(data_dir)?;
@@ -205,7 +205,7 @@ impl Harness {
     }
 
     fn wrapped(&self, store: Box<dyn CoordinatorStore>, rows: &LoadedRows) -> Box<dyn CoordinatorStore> {
-        let store = if matches!(self.db, Db::Simulated { .. }) { Buggy::or_sound(store) } else { store };
+        let store = if matches!(self.db, Db::Simulated { .. }) { BuggyStore::or_sound(store) } else { store };
         match &self.wrap_store {
             Some(wrap) => wrap(store, rows, self.options.history),
             None => store,
@@ -347,9 +347,9 @@ pub fn source(
     options: &HarnessOptions,
     catalog: &Catalog,
     row: &PartitionRow,
-) -> Option<PartitionSource> {
+) -> Option<PartitionOpenArgs> {
     let topic = catalog.topic_by_id(row.topic)?;
-    Some(PartitionSource {
+    Some(PartitionOpenArgs {
         disk: Arc::clone(disk),
         dir: PathBuf::from(partition_dir(topic.name.as_str(), row.index)),
         topic: Arc::clone(topic),
@@ -417,7 +417,7 @@ pub fn coordinator_settings(options: &HarnessOptions, incarnation: i32) -> Coord
         partitions: 1,
         node_id: 1,
         replication: ReplicationPolicy::Refuse,
-        levels: BrokerLevels::default(),
+        levels: BrokerConfigLevels::default(),
     };
     CoordinatorSettings::new(&config(options), incarnation, topics)
 }

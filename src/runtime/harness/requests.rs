@@ -5,7 +5,7 @@
 use bytes::Bytes;
 
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::samples::{TestRecord, assemble, encode, header};
 use oncelog_engine::batch::{BatchHeader, marker};
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::coordinator::describe::TxnDescription;
@@ -163,8 +163,7 @@ impl Harness {
     }
 
     pub fn send_append(&mut self, header: BatchHeader, name: Option<&str>, value: &str, part: PartitionId) -> ReplyTo {
-        let batch =
-            assemble(&header, &encode(&[SampleRecord { value: Some(value.into()), ..SampleRecord::default() }]));
+        let batch = assemble(&header, &encode(&[TestRecord { value: Some(value.into()), ..TestRecord::default() }]));
         self.send_batch(Bytes::from(batch), name, part)
     }
 

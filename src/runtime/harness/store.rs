@@ -160,13 +160,13 @@ fn bare(txn: TxnMetadata) -> TxnMetadata {
 }
 
 /// A store with a bug in it.
-pub struct Buggy {
+pub struct BuggyStore {
     store: Box<dyn CoordinatorStore>,
     bug: Bug,
     late: ChangedRows,
 }
 
-impl Buggy {
+impl BuggyStore {
     /// Wraps `store` if the enabled known bug is one of the store's.
     pub(crate) fn or_sound(store: Box<dyn CoordinatorStore>) -> Box<dyn CoordinatorStore> {
         let bug = [Bug::OffsetsOutsideDecision, Bug::PendingMarkersKeptAfterStart, Bug::PendingMarkersRemovedEarly]
@@ -203,7 +203,7 @@ impl Buggy {
     }
 }
 
-impl CoordinatorStore for Buggy {
+impl CoordinatorStore for BuggyStore {
     fn commit(&mut self, rows: &ChangedRows) -> Result<u64, StoreError> {
         let stored = self.instead(rows);
         self.store.commit(&stored)

@@ -7,12 +7,12 @@ pub mod task;
 
 use std::sync::Arc;
 
-use oncelog_engine::history::WaitingRow;
+use oncelog_engine::history::UnwrittenHistoryRow;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::{PartitionId, Refusal};
 
 use crate::broker::expect_reply;
-use crate::messages::{Command, HistoryCommand, Reply, TakenRecords};
+use crate::messages::{Command, HistoryBatch, HistoryCommand, Reply};
 
 /// What the history's writer needs of a broker.
 #[expect(async_fn_in_trait, reason = "the simulator's futures are not Send")]
@@ -28,7 +28,7 @@ pub trait HistoryCalls {
     async fn last_key(&self, part: PartitionId) -> Result<Option<(Vec<u8>, i64)>, Refusal>;
 
     /// Returns when the records are on disk. After an error, they are not stored or the broker is stopping.
-    async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRow>>) -> Result<(), Refusal>;
+    async fn append(&self, part: PartitionId, records: Vec<Arc<UnwrittenHistoryRow>>) -> Result<(), Refusal>;
 }
 
 pub struct HistoryWriter<C> {
@@ -63,7 +63,7 @@ impl<C: HistoryCalls> HistoryWriter<C> {
         };
         self.calls.gather().await;
         loop {
-            let TakenRecords { part: Some(part), records, has_more } = self.take(from).await? else { return Ok(()) };
+            let HistoryBatch { part: Some(part), records, has_more } = self.take(from).await? else { return Ok(()) };
             let Some(last) = records.last().map(|record| record.order) else { return Ok(()) };
             self.calls.append(part, records).await?;
             from = last + 1;
@@ -84,7 +84,7 @@ impl<C: HistoryCalls> HistoryWriter<C> {
         expect_reply!(Reply::HistoryOrder, resumed)
     }
 
-    async fn take(&self, written_end: u64) -> Result<TakenRecords, Refusal> {
+    async fn take(&self, written_end: u64) -> Result<HistoryBatch, Refusal> {
         let taken = self.calls.request(Command::History(HistoryCommand::Take { written_end })).await?;
         expect_reply!(Reply::HistoryRecords, taken)
     }

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 
 use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::history::{self, WaitingRow};
+use oncelog_engine::history::{self, UnwrittenHistoryRow};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{PartitionId, Refusal};
 
@@ -97,7 +97,7 @@ impl HistoryCalls for OnBroker {
         .await
     }
 
-    async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRow>>) -> Result<(), Refusal> {
+    async fn append(&self, part: PartitionId, records: Vec<Arc<UnwrittenHistoryRow>>) -> Result<(), Refusal> {
         // This takes a few milliseconds at most. In the blocking pool it would keep every thread there alive, with its memory.
         let bytes = history::batch_of(&records).ok_or(Refusal::MessageTooLarge)?;
         let header = BatchHeader::read(&bytes).ok_or(Refusal::CorruptMessage)?;

@@ -1,6 +1,6 @@
 //! The changes of ACLs, credentials, quotas and subscriptions that the coordinator stores.
 
-use oncelog_config::LifetimeSettings;
+use oncelog_config::RetentionSettings;
 use oncelog_engine::access::{AccessError, Acl, CredentialChange, DeclaredAccess, SaltSecret};
 use oncelog_engine::quota::QuotaChange;
 
@@ -13,7 +13,7 @@ pub enum AccessChange {
     /// A cluster in an earlier format must not get it.
     StoreDeclared(DeclaredAccess),
     /// Nor this.
-    StoreLifetimes(LifetimeSettings),
+    StoreLifetimes(RetentionSettings),
     AlterQuotas {
         changes: Vec<QuotaChange>,
         validate_only: bool,

@@ -1,13 +1,13 @@
 //! The commands to the coordinator from the task that writes the topic `__transactions`, and from the readers of that
 //! topic.
 //!
-//! The coordinator keeps each record as a [`WaitingRow`] until the record is written, and numbers these rows by their
+//! The coordinator keeps each record as a [`UnwrittenHistoryRow`] until the record is written, and numbers these rows by their
 //! `order`.
 
 use std::sync::Arc;
 
 use oncelog_engine::PartitionId;
-use oncelog_engine::history::WaitingRow;
+use oncelog_engine::history::UnwrittenHistoryRow;
 
 /// With `written_end`, the writer reports that all rows with a lower `order` are on disk in the topic.
 #[derive(Debug, Clone)]
@@ -28,9 +28,9 @@ pub enum HistoryCommand {
 
 /// As many waiting records as fit into one batch.
 #[derive(Debug)]
-pub struct TakenRecords {
+pub struct HistoryBatch {
     /// The records belong to this partition, and not to one that replaces it after a reset.
     pub part: Option<PartitionId>,
-    pub records: Vec<Arc<WaitingRow>>,
+    pub records: Vec<Arc<UnwrittenHistoryRow>>,
     pub has_more: bool,
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 pub use access::{AccessChange, AlteredUsers};
 pub use compaction::{CompactionAnswer, CompactionRequest, PreparedCompaction};
-pub use history::{HistoryCommand, TakenRecords};
+pub use history::{HistoryBatch, HistoryCommand};
 use oncelog_engine::catalog::TopicPlan;
 pub use partition::{AppendRequest, LogTrim, PartitionConfig, PartitionMessage};
 pub use share::{ShareCommand, ShareDetails, ShareReply};
@@ -21,18 +21,18 @@ use oncelog_engine::catalog::{
     Catalog, CatalogError, ChangeConfigs, ConfigEntry, CreateTopic, GrowTopic, Reassignment,
 };
 use oncelog_engine::coordinator::clients::TxnClient;
-use oncelog_engine::coordinator::describe::{SeenTxn, TxnDescription, TxnFilter};
+use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter, TxnPrecondition};
 use oncelog_engine::coordinator::groups::GroupTopics;
 use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetLookup, OffsetReset, VisibleOffset};
 use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use oncelog_engine::coordinator::unfinished::NumberedTxn;
-use oncelog_engine::group::consumer::{ConsumerDescription, HeartbeatOutcome, HeartbeatRequest};
+use oncelog_engine::group::consumer::{ConsumerGroupDescription, HeartbeatOutcome, HeartbeatRequest};
 use oncelog_engine::group::streams::{StreamsGroup, StreamsOutcome, StreamsRequest, TaskCounts};
 use oncelog_engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
 use oncelog_engine::partition::{AdminMarker, ProducerState, TxnProtocol};
 use oncelog_engine::quota::QuotaError;
 use oncelog_engine::txn::late::RequestOrigin;
-use oncelog_engine::txn::lost::TxnRecords;
+use oncelog_engine::txn::lost::TxnRecordRange;
 use oncelog_engine::txn::{ConsumerOffset, TxnAddition};
 use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
@@ -124,14 +124,14 @@ pub struct SealedPartition {
     pub attempt: u64,
     pub part: PartitionId,
     pub state: SealState,
-    pub records: TxnRecords,
+    pub records: TxnRecordRange,
 }
 
 /// What a partition has said about its seal.
 #[derive(Debug, Clone, Copy)]
 pub struct SealReport {
     pub state: SealState,
-    pub records: TxnRecords,
+    pub records: TxnRecordRange,
 }
 
 /// The progress of a seal in one partition.
@@ -225,7 +225,7 @@ pub enum Command {
     /// An operator aborts the id's open transaction. It is refused with `ProducerFenced` unless that is the one `seen`.
     AbortTxn {
         id: TransactionalId,
-        seen: SeenTxn,
+        seen: TxnPrecondition,
     },
     /// An operator gives up the lost commit with this number.
     DismissLostCommit(u64),
@@ -390,7 +390,7 @@ pub enum Reply {
     Group(Box<GroupReply>),
     ConsumerHeartbeat(Box<HeartbeatOutcome>),
     /// ConsumerGroupDescribe, in request order.
-    ConsumerGroups(Vec<Result<ConsumerDescription, Refusal>>),
+    ConsumerGroups(Vec<Result<ConsumerGroupDescription, Refusal>>),
     StreamsHeartbeat(Box<StreamsOutcome>),
     /// StreamsGroupDescribe, in request order.
     StreamsGroups(Vec<Result<StreamsGroup, Refusal>>),
@@ -398,7 +398,7 @@ pub enum Reply {
     /// The replies to the first four [`HistoryCommand`]s, in their order.
     HistoryPartition(Option<PartitionId>),
     HistoryOrder(u64),
-    HistoryRecords(TakenRecords),
+    HistoryRecords(HistoryBatch),
     HistoryBacklog(std::ops::Range<u64>),
     Configs(Vec<ConfigEntry>),
     GroupIds(Vec<GroupId>),
@@ -441,7 +441,7 @@ pub enum Reply {
     Producers(Vec<ProducerState>),
     /// DeleteRecords: the new log start.
     LogStart(Offset),
-    Reset(Box<oncelog_engine::coordinator::reset::ResetSummary>),
+    Reset(Box<oncelog_engine::coordinator::reset::BrokerResetSummary>),
 }
 
 /// The result for one topic name of a CreateTopics request.

@@ -5,16 +5,17 @@ use std::sync::Arc;
 use oncelog_config::Config;
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::coordinator::dead_letters::{LetterReport, OwedLetters};
+use oncelog_engine::coordinator::dead_letters::{DeadLetterReport, OwedDeadLetters};
 use oncelog_engine::coordinator::offsets::OffsetKey;
 use oncelog_engine::coordinator::share_fetches::{BegunShareFetch, SessionRequest};
-use oncelog_engine::coordinator::share_groups::{ShareProgress, WindowPlacement};
+use oncelog_engine::coordinator::share_groups::{ShareProgress, ShareStartOffset};
 use oncelog_engine::group::GroupOverrides;
 use oncelog_engine::group::consumer::HeartbeatReply;
 use oncelog_engine::group::epochs::HeartbeatError;
-use oncelog_engine::group::share::letters::NoTopic;
+use oncelog_engine::group::share::letters::NoDeadLetterTopic;
 use oncelog_engine::group::share::{
-    AcquireAllowance, AcquiredRange, SessionView, ShareFetchTicket, ShareGroup, ShareHeartbeat, ShareOffer, WindowView,
+    AcquireAllowance, AcquiredRange, ShareFetchTicket, ShareGroup, ShareHeartbeat, ShareOffer, ShareSessionView,
+    ShareWindowView,
 };
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal};
 
@@ -27,12 +28,12 @@ pub enum ShareCommand {
     /// Returns the session's view, after applying the placements.
     Look {
         ticket: ShareFetchTicket,
-        placements: Vec<WindowPlacement>,
+        placements: Vec<ShareStartOffset>,
     },
     /// Replies when the session should look again.
     Wait {
         ticket: ShareFetchTicket,
-        seen: Arc<SessionView>,
+        seen: Arc<ShareSessionView>,
     },
     Acquire {
         ticket: ShareFetchTicket,
@@ -55,20 +56,20 @@ pub enum ShareCommand {
     AwaitLetters,
     /// Asks for those of the first window after this one.
     NextLetters(Option<OffsetKey>),
-    Letters(OffsetKey, LetterReport),
+    Letters(OffsetKey, DeadLetterReport),
 }
 
 #[derive(Debug)]
 pub enum ShareReply {
     Heartbeat(Result<HeartbeatReply, HeartbeatError>),
     Begun(BegunShareFetch),
-    View(SessionView),
+    View(ShareSessionView),
     /// In the order of the offers.
     Acquired(Vec<Vec<AcquiredRange>>),
     Group(Result<ShareGroup, Refusal>),
     Progress(Vec<(PartitionId, ShareProgress)>),
     Inspected(ShareDetails),
-    Owed(Option<OwedLetters>),
+    Owed(Option<OwedDeadLetters>),
 }
 
 #[derive(Debug)]
@@ -76,16 +77,17 @@ pub struct ShareDetails {
     pub group: ShareGroup,
     pub configs: Arc<GroupOverrides>,
     pub delivery_limit: i16,
-    pub windows: Vec<(PartitionId, WindowView)>,
+    pub windows: Vec<(PartitionId, ShareWindowView)>,
 }
 
 impl ShareDetails {
     /// Returns why a record that is given up now would get no dead letter.
-    pub fn obstacle(&self, catalog: &Catalog, config: &Config) -> Option<NoTopic> {
+    pub fn obstacle(&self, catalog: &Catalog, config: &Config) -> Option<NoDeadLetterTopic> {
         let groups = &config.groups;
         let named = self.configs.dead_letters();
-        let why = named.map_or(Some(NoTopic::NotNamed), |named| named.topic(catalog, &groups.dead_letter_prefix).err());
-        why.filter(|why| !(matches!(why, NoTopic::Missing(_)) && groups.dead_letter_auto_create))
+        let why = named
+            .map_or(Some(NoDeadLetterTopic::NotNamed), |named| named.topic(catalog, &groups.dead_letter_prefix).err());
+        why.filter(|why| !(matches!(why, NoDeadLetterTopic::Missing(_)) && groups.dead_letter_auto_create))
     }
 
     /// Whether the group has dropped records of a topic that the caller may describe, and would drop the next one too.

@@ -18,12 +18,12 @@ use oncelog_engine::log::segments::parse_file_name;
 use oncelog_engine::{Now, Offset, PartitionId, SortedMap, SortedSet, TopicId};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
-use oncelog_store::log::{KeepSnapshots, LogSpan, remove_condemned};
+use oncelog_store::log::{LogSpan, SnapshotsToKeep, remove_condemned};
 use oncelog_store::os_disk::OsDisk;
 use oncelog_store::space::SpaceLevel;
 
 use crate::owners::coordinator::Coordinator;
-use crate::owners::partition::load::PartitionSource;
+use crate::owners::partition::load::PartitionOpenArgs;
 
 /// A backup expires unless it is renewed within this time.
 pub const LEASE_MS: i64 = 30_000;
@@ -46,12 +46,12 @@ pub struct BackupFiles {
 }
 
 /// A partition's files, `None` if it has none yet, or the reason why they cannot be read.
-pub type FilesLookup = Result<Option<BackupFiles>, String>;
+pub type BackupFilesLookup = Result<Option<BackupFiles>, String>;
 
 /// A torn log tail that was truncated after the backup point, when the partition was first opened. From `position` on,
 /// the file holds newer data.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TailCut {
+pub struct TailTruncation {
     pub dir: PathBuf,
     pub topic: TopicId,
     /// The base offset of the segment.
@@ -89,7 +89,7 @@ pub enum BackupRefusal {
 }
 
 /// Lists the files of all partitions, given the earlier lookups of those that were not open.
-pub type ListFiles<'a> = dyn Fn(&SortedMap<PartitionId, FilesLookup>) -> Result<Vec<BackupFiles>, String> + 'a;
+pub type ListFiles<'a> = dyn Fn(&SortedMap<PartitionId, BackupFilesLookup>) -> Result<Vec<BackupFiles>, String> + 'a;
 
 /// The state of the active backup, if there is one.
 #[derive(Default)]
@@ -110,7 +110,7 @@ pub(crate) struct ActiveBackup {
     segments: SortedSet<PartitionId>,
     /// The directories whose removal is postponed.
     dirs: Vec<(Arc<dyn Disk>, PathBuf)>,
-    pub(crate) cuts: Vec<TailCut>,
+    pub(crate) cuts: Vec<TailTruncation>,
 }
 
 impl ActiveBackup {
@@ -139,18 +139,18 @@ enum MetaCopy {
 /// Asks the coordinator's thread for a capture. It brings the files of the partitions that are not open.
 struct CaptureRequest {
     number: i64,
-    unopened: Arc<SortedMap<PartitionId, FilesLookup>>,
+    unopened: Arc<SortedMap<PartitionId, BackupFilesLookup>>,
     to: oneshot::Sender<Option<Result<BackupPoint, String>>>,
 }
 
 impl BackupFiles {
-    pub fn new(source: &PartitionSource, span: LogSpan) -> Self {
+    pub fn new(source: &PartitionOpenArgs, span: LogSpan) -> Self {
         Self { dir: source.dir.clone(), topic: source.topic.id, span }
     }
 }
 
-impl TailCut {
-    pub fn of(source: &PartitionSource, segment: &Path, position: u64) -> Self {
+impl TailTruncation {
+    pub fn of(source: &PartitionOpenArgs, segment: &Path, position: u64) -> Self {
         let name = segment.file_name().and_then(|name| name.to_str());
         let base = name.and_then(parse_file_name).map_or(0, |(base, _)| base);
         Self { dir: source.dir.clone(), topic: source.topic.id, base, position }
@@ -175,8 +175,8 @@ impl BackupState {
             && self.active.lock().as_ref().is_some_and(|active| active.meta == MetaCopy::Wanted)
     }
 
-    pub fn keeps_snapshots(&self) -> KeepSnapshots {
-        if self.is_active.load(Ordering::Acquire) { KeepSnapshots::All } else { KeepSnapshots::Newest }
+    pub fn keeps_snapshots(&self) -> SnapshotsToKeep {
+        if self.is_active.load(Ordering::Acquire) { SnapshotsToKeep::All } else { SnapshotsToKeep::Newest }
     }
 
     /// Whether the partition must keep the files of dropped segments. If so, it gets `Unlink` when the backup ends.
@@ -193,7 +193,7 @@ impl BackupState {
         remove_condemned(&**disk, &dir)
     }
 
-    pub(crate) fn record_cut(&self, cut: TailCut) {
+    pub(crate) fn record_cut(&self, cut: TailTruncation) {
         if let Some(active) = &mut *self.active.lock() {
             active.cuts.push(cut);
         }
@@ -271,7 +271,7 @@ impl BackupState {
     pub(crate) fn request(
         &self,
         number: i64,
-        unopened: Arc<SortedMap<PartitionId, FilesLookup>>,
+        unopened: Arc<SortedMap<PartitionId, BackupFilesLookup>>,
     ) -> oneshot::Receiver<Option<Result<BackupPoint, String>>> {
         let (to, taken) = oneshot::channel();
         *self.request.lock() = Some(CaptureRequest { number, unopened, to });

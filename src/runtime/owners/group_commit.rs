@@ -21,7 +21,7 @@ use parking_lot::{Condvar, Mutex};
 use oncelog_clock::Clock;
 use oncelog_config::Durability;
 use oncelog_engine::PartitionId;
-use oncelog_engine::batch::AssignedBatch;
+use oncelog_engine::batch::BatchWithOffsets;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_metrics::{Metrics, SyncedFile};
 use oncelog_store::StoreError;
@@ -303,7 +303,8 @@ impl GroupCommit {
         }
         let is_gone = shared.published().availability == Availability::Gone;
         let mut state = self.state.lock();
-        let fits = |batches: &Vec<AssignedBatch>| !is_gone && state.journal.accepts(AssignedBatch::size_of(batches));
+        let fits =
+            |batches: &Vec<BatchWithOffsets>| !is_gone && state.journal.accepts(BatchWithOffsets::size_of(batches));
         let Some(batches) = written.batches.take().filter(fits) else { return Some(written) };
         flushes.last_entry = state.journal.add_batches(written.part, written.job, batches);
         drop(state);

@@ -26,7 +26,7 @@ const COUNTING_THREADS: u8 = 4;
 const HEADS_PER_READ: usize = 1_024;
 
 /// Decided offsets that a consumer was sent.
-pub struct SentOffsets {
+pub struct FetchedOffsets {
     pub topic: TopicId,
     pub name: TopicName,
     pub log: ReadableLog,
@@ -66,7 +66,7 @@ impl AbortedReads {
         self.readers.lock().values().cloned().collect()
     }
 
-    fn add(&self, sent: &SentOffsets, client: &Arc<TxnClient>, records: u64, wall_ms: i64) {
+    fn add(&self, sent: &FetchedOffsets, client: &Arc<TxnClient>, records: u64, wall_ms: i64) {
         let client_id = client.client_id.as_deref().unwrap_or_default();
         let key = (sent.topic, client_id.to_owned());
         let mut readers = self.readers.lock();
@@ -112,7 +112,7 @@ impl FetchReader {
     }
 
     /// Begins to count. If all threads for that are busy, it returns the offsets.
-    pub fn count_aborted(&self, all: Vec<SentOffsets>, client: Arc<TxnClient>) -> Vec<SentOffsets> {
+    pub fn count_aborted(&self, all: Vec<FetchedOffsets>, client: Arc<TxnClient>) -> Vec<FetchedOffsets> {
         let Ok(permit) = Arc::clone(&self.aborted_reads.threads).try_acquire_owned() else { return all };
         let reads = Arc::clone(&self.aborted_reads);
         let wall_ms = self.clock.now().wall_ms;

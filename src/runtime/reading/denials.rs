@@ -6,7 +6,7 @@ use oncelog_engine::access::{Operation, Principal, ResourceType};
 use oncelog_metrics::DeniedResource;
 
 use crate::reading::FetchReader;
-use crate::reading::line_limit::LineLimit;
+use crate::reading::line_limit::LogLineLimit;
 
 /// How much of a name that the client chose is logged.
 const NAME_CHARS: usize = 255;
@@ -23,7 +23,7 @@ pub struct AclDenial<'a> {
     pub name: &'a str,
 }
 
-pub(super) type Denials = LineLimit<Principal, (Operation, ResourceType, String)>;
+pub(super) type Denials = LogLineLimit<Principal, (Operation, ResourceType, String)>;
 
 impl FetchReader {
     /// Counts a denied request, and logs it unless the same denial was logged recently.

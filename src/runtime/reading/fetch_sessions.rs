@@ -11,7 +11,7 @@ use oncelog_engine::Refusal;
 use oncelog_engine::access::{AccessRules, Permissions, Principal};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::fetch::Isolation;
-use oncelog_engine::fetch::session::SessionPartitions;
+use oncelog_engine::fetch::session::FetchSessionParts;
 use oncelog_engine::fetch::sessions::{FetchKind, FetchSessionCache, SessionLimits};
 
 use crate::owners::partition::subscriptions::ReaderSubscriptions;
@@ -20,7 +20,7 @@ use crate::reading::FetchReader;
 /// A follower closes a log that nobody has asked for in a minute, so its sessions open all their partitions this often.
 const REOPEN: Duration = Duration::from_secs(30);
 
-pub type WatchedFetchSession = SessionPartitions<Box<SessionWatch>>;
+pub type WatchedFetchSession = FetchSessionParts<Box<SessionWatch>>;
 
 /// Tells which partitions of a session a request must look at. The others would have nothing to report.
 #[derive(Default)]

@@ -13,7 +13,7 @@ use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::partition::AbortedTxn;
 use oncelog_engine::{Offset, Refusal};
 use oncelog_store::StoreError;
-use oncelog_store::damage_notes::{ReadAt, ReadKind};
+use oncelog_store::damage_notes::{ReadKind, RepeatableRead};
 use oncelog_store::log::{LogRead, ReadMode, ReadOutcome};
 
 use crate::reading::FetchReader;
@@ -68,7 +68,7 @@ impl FetchReader {
         let from = header.base_offset;
         let request =
             LogRead { from, limit, max_bytes: size, at_least_one: true, memory_bytes: size, mode: ReadMode::Block };
-        match self.check_retained(log, ReadAt::batch(header.last_offset()), log.reader()?.read(&request))? {
+        match self.check_retained(log, RepeatableRead::batch(header.last_offset()), log.reader()?.read(&request))? {
             ReadOutcome::Bytes { bytes, .. } => Ok(bytes),
             ReadOutcome::Gone => Err(Refusal::OffsetOutOfRange),
             ReadOutcome::TooLarge(_) | ReadOutcome::WouldBlock => Err(Refusal::KafkaStorageError),
@@ -76,7 +76,12 @@ impl FetchReader {
     }
 
     /// Rejects a read below the log start. Files there can be deleted at any time, so the result may be incomplete.
-    fn check_retained<T>(&self, log: &ReadableLog, at: ReadAt, read: Result<T, StoreError>) -> Result<T, Refusal> {
+    fn check_retained<T>(
+        &self,
+        log: &ReadableLog,
+        at: RepeatableRead,
+        read: Result<T, StoreError>,
+    ) -> Result<T, Refusal> {
         let read = self.check_read(log, at, read);
         if read.is_err()
             && let Some(router) = self.router_with_new_damage()
@@ -92,6 +97,6 @@ impl FetchReader {
     }
 }
 
-fn read_of(range: &Range<Offset>) -> ReadAt {
-    ReadAt { from: range.start, kind: ReadKind::Records { until: range.end } }
+fn read_of(range: &Range<Offset>) -> RepeatableRead {
+    RepeatableRead { from: range.start, kind: ReadKind::Records { until: range.end } }
 }

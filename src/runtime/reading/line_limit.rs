@@ -13,7 +13,7 @@ const SOURCES: usize = 20;
 
 /// The lines that were logged in the current window. A source is a principal or a cause.
 #[derive(Debug)]
-pub struct LineLimit<Source, Line>(Mutex<Window<Source, Line>>);
+pub struct LogLineLimit<Source, Line>(Mutex<Window<Source, Line>>);
 
 #[derive(Debug)]
 struct Window<Source, Line> {
@@ -22,7 +22,7 @@ struct Window<Source, Line> {
     silenced: u64,
 }
 
-impl<Source: Ord + Clone, Line: Ord> LineLimit<Source, Line> {
+impl<Source: Ord + Clone, Line: Ord> LogLineLimit<Source, Line> {
     pub(super) fn new() -> Self {
         Self(Mutex::new(Window { began_ms: 0, logged: SortedMap::new(), silenced: 0 }))
     }
@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn a_repeated_line_is_logged_once_in_a_window() {
-        let limit = LineLimit::new();
+        let limit = LogLineLimit::new();
         for (topic, now_ms, logged) in
             [("a", 0, Some(0)), ("a", 1, None), ("b", 2, Some(1)), ("a", 9_999, None), ("a", 10_000, Some(1))]
         {
@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn a_flood_is_bounded_and_leaves_room_for_other_sources() {
-        let limit = LineLimit::new();
+        let limit = LogLineLimit::new();
         assert_eq!((0..1_000).filter_map(|topic| limit.admit(&0, topic, 0)).count(), LINES_PER_SOURCE);
         assert_eq!((1..1_000).filter_map(|user| limit.admit(&user, 0, 0)).count(), SOURCES - 1);
     }

@@ -16,7 +16,7 @@ use oncelog_engine::batch::{BatchHeader, CodecBudget};
 use oncelog_engine::partition::AbortedTxn;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_store::StoreError;
-use oncelog_store::damage_notes::{ReadAt, ReadKind};
+use oncelog_store::damage_notes::{ReadKind, RepeatableRead};
 use oncelog_store::log::repair::repair_advice;
 use oncelog_store::log::{LogRead, LogReader, ReadMode, ReadOutcome, TimestampOffset, TimestampSearch};
 
@@ -68,9 +68,9 @@ impl From<OwnedSemaphorePermit> for ReservedMemory {
 
 /// The right to hold memory while waiting for downloads. Consumers of cached records get the rest.
 #[derive(Debug)]
-pub struct ColdTurn(ReservedMemory);
+pub struct DownloadPermit(ReservedMemory);
 
-impl ColdTurn {
+impl DownloadPermit {
     pub fn bytes(&self) -> usize {
         self.0.bytes()
     }
@@ -124,19 +124,19 @@ impl ReadLimits {
     }
 
     /// Shrinks `reserved` to what it may hold during downloads, unless the reader has to wait for its turn.
-    pub fn try_cold_turn(&self, reserved: &mut ReservedMemory) -> Option<ColdTurn> {
+    pub fn try_cold_turn(&self, reserved: &mut ReservedMemory) -> Option<DownloadPermit> {
         let cold = self.cold.as_ref()?;
         let bytes = self.share_of(cold, reserved.bytes());
         let permits = Arc::clone(cold).try_acquire_many_owned(self.permits(bytes)).ok()?;
         drop(reserved.split(reserved.bytes() - bytes));
-        Some(ColdTurn(ReservedMemory::from(permits)))
+        Some(DownloadPermit(ReservedMemory::from(permits)))
     }
 
     /// The caller must hold no reservation, and then reserves the turn's bytes.
-    pub async fn cold_turn(&self, wanted: usize) -> ColdTurn {
-        let Some(cold) = &self.cold else { return ColdTurn(ReservedMemory(None)) };
+    pub async fn cold_turn(&self, wanted: usize) -> DownloadPermit {
+        let Some(cold) = &self.cold else { return DownloadPermit(ReservedMemory(None)) };
         let permits = self.permits(self.share_of(cold, wanted));
-        ColdTurn(ReservedMemory(Arc::clone(cold).acquire_many_owned(permits).await.ok()))
+        DownloadPermit(ReservedMemory(Arc::clone(cold).acquire_many_owned(permits).await.ok()))
     }
 
     /// Like [`reserve_exact`](Self::reserve_exact), but returns `None` instead of waiting.
@@ -295,7 +295,7 @@ impl FetchReader {
     /// Reads whole batches of one segment. Like the other reads here, it fails with `OffsetOutOfRange` if the first
     /// offset was deleted meanwhile, and with `KafkaStorageError` if the files cannot be read.
     pub async fn read(&self, readable: &ReadableLog, range: ReadRange) -> Result<ReadPortion, Refusal> {
-        let at = ReadAt::batch(range.from);
+        let at = RepeatableRead::batch(range.from);
         let cached = readable.reader()?.read(&range.request(ReadMode::NoWait));
         let mut outcome = self.checked(readable, at, cached).await?;
         if outcome == ReadOutcome::WouldBlock {
@@ -322,7 +322,7 @@ impl FetchReader {
         from: Offset,
         upper: Offset,
     ) -> Result<Vec<AbortedTxn>, Refusal> {
-        let at = ReadAt { from, kind: ReadKind::Records { until: upper } };
+        let at = RepeatableRead { from, kind: ReadKind::Records { until: upper } };
         let read = move |reader: &LogReader, mode| reader.aborted_entries(from, upper, mode);
         let mut found = self.checked(readable, at, read(&readable.reader()?, ReadMode::NoWait)).await?;
         if found.is_none() {
@@ -342,7 +342,7 @@ impl FetchReader {
         wanted: i64,
         within: Range<Offset>,
     ) -> Result<TimestampMatch, Refusal> {
-        let at = ReadAt { from: within.start, kind: ReadKind::Time { wanted_ms: wanted } };
+        let at = RepeatableRead { from: within.start, kind: ReadKind::Time { wanted_ms: wanted } };
         self.seek(readable, at, move |reader, reach| reader.offset_for_timestamp(wanted, within.clone(), reach)).await
     }
 
@@ -352,7 +352,7 @@ impl FetchReader {
         readable: &ReadableLog,
         within: Range<Offset>,
     ) -> Result<TimestampMatch, Refusal> {
-        let at = ReadAt { from: within.start, kind: ReadKind::LatestTime };
+        let at = RepeatableRead { from: within.start, kind: ReadKind::LatestTime };
         self.seek(readable, at, move |reader, reach| reader.max_timestamp(within.clone(), reach)).await
     }
 
@@ -360,7 +360,7 @@ impl FetchReader {
     async fn seek(
         &self,
         readable: &ReadableLog,
-        at: ReadAt,
+        at: RepeatableRead,
         seek: impl Fn(&LogReader, CodecBudget) -> Result<TimestampSearch, StoreError> + Send + Sync + 'static,
     ) -> Result<TimestampMatch, Refusal> {
         let seek = Arc::new(seek);
@@ -379,14 +379,14 @@ impl FetchReader {
 
     /// Returns the leader epoch of the record at `offset`, if there is one.
     pub async fn epoch_at(&self, readable: &ReadableLog, offset: Offset) -> Result<Option<i32>, Refusal> {
-        self.blocking(readable, ReadAt::batch(offset), move |reader| reader.epoch_at(offset)).await
+        self.blocking(readable, RepeatableRead::batch(offset), move |reader| reader.epoch_at(offset)).await
     }
 
     /// Runs a read on a blocking thread.
     async fn blocking<T: Send + 'static>(
         &self,
         readable: &ReadableLog,
-        at: ReadAt,
+        at: RepeatableRead,
         work: impl FnOnce(&LogReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, Refusal> {
         let reader = readable.reader()?;
@@ -395,7 +395,12 @@ impl FetchReader {
     }
 
     /// Like [`check_read`](Self::check_read), and stores new damage before the client hears of it.
-    async fn checked<T>(&self, readable: &ReadableLog, at: ReadAt, done: Result<T, StoreError>) -> Result<T, Refusal> {
+    async fn checked<T>(
+        &self,
+        readable: &ReadableLog,
+        at: RepeatableRead,
+        done: Result<T, StoreError>,
+    ) -> Result<T, Refusal> {
         let refusal = match self.check_read(readable, at, done) {
             Ok(done) => return Ok(done),
             Err(refusal) => refusal,
@@ -424,7 +429,7 @@ impl FetchReader {
     pub(crate) fn check_read<T>(
         &self,
         readable: &ReadableLog,
-        at: ReadAt,
+        at: RepeatableRead,
         done: Result<T, StoreError>,
     ) -> Result<T, Refusal> {
         readable.validate_read(at.from, done).map_err(|failure| match failure {
@@ -436,7 +441,7 @@ impl FetchReader {
     /// Reports a read error. Damage is logged only once per place, because clients keep retrying. In cluster
     /// mode, a read whose download has not ended yet gives `RequestTimedOut`. A follower leaves it to the leader, which
     /// may have the records or reach the bucket.
-    pub(crate) fn unreadable(&self, part: PartitionId, at: ReadAt, error: StoreError) -> Refusal {
+    pub(crate) fn unreadable(&self, part: PartitionId, at: RepeatableRead, error: StoreError) -> Refusal {
         let logged_count = || {
             Some(self.reads.refused.fetch_add(1, Ordering::Relaxed))
                 .filter(|before| before.saturating_add(1).is_power_of_two())

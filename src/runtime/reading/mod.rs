@@ -36,7 +36,7 @@ use aborted_reads::AbortedReads;
 use codec_pool::CodecPool;
 use denials::Denials;
 use fetch_sessions::FetchSessions;
-use line_limit::LineLimit;
+use line_limit::LogLineLimit;
 use log_reads::ReadLimits;
 use throttling::Throttling;
 
@@ -57,7 +57,7 @@ pub struct FetchReader {
     policy: Option<AclPolicy>,
     denials: Denials,
     /// For each cause, the names in the lines about refused requests.
-    pub refusals: LineLimit<Refusal, [String; 4]>,
+    pub refusals: LogLineLimit<Refusal, [String; 4]>,
     throttling: Throttling,
     consumers: ConnectedConsumers,
     aborted_reads: Arc<AbortedReads>,
@@ -93,7 +93,7 @@ impl FetchReader {
             codec_pool: CodecPool::of(memory.unpacking_bytes),
             policy: policy_of(&config.acl),
             denials: Denials::new(),
-            refusals: LineLimit::new(),
+            refusals: LogLineLimit::new(),
             throttling: Throttling::new(config.net.quota_burst_ms()),
             consumers: ConnectedConsumers::default(),
             faults: None,

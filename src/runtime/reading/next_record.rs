@@ -14,14 +14,14 @@ const LARGEST_STEP: usize = 1_024;
 
 /// A search, which can be continued as the log grows.
 #[derive(Debug, Clone, Copy)]
-pub struct NextRecord {
+pub struct NextRecordSearch {
     /// No committed record lies between the start of the search and this offset.
     reached: Offset,
     /// The timestamp of the record's batch, once it is found.
     timestamp: Option<i64>,
 }
 
-impl NextRecord {
+impl NextRecordSearch {
     pub fn at(offset: Offset) -> Self {
         Self { reached: offset, timestamp: None }
     }
@@ -46,7 +46,7 @@ impl FetchReader {
     pub fn search_next(
         &self,
         log: &ReadableLog,
-        next: &mut NextRecord,
+        next: &mut NextRecordSearch,
         end: Offset,
         deadline: Instant,
     ) -> Result<(), Refusal> {

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::{Offset, Refusal};
 
-use crate::owners::partition::published::{EmptyTail, PartitionView};
+use crate::owners::partition::published::{PartitionView, TailWithoutRecords};
 use crate::owners::partition::readable::ReadableLog;
 use crate::reading::FetchReader;
 
@@ -17,7 +17,7 @@ const FIRST_STEP: i64 = 4;
 const LARGEST_STEP: i64 = 4_096;
 
 impl FetchReader {
-    /// Extends the partition's [`EmptyTail`] to the last stable offset. At `deadline` it stops, and the next call goes on.
+    /// Extends the partition's [`TailWithoutRecords`] to the last stable offset. At `deadline` it stops, and the next call goes on.
     /// This function blocks on disk reads.
     pub fn search_tail(&self, log: &ReadableLog, deadline: Instant) -> Result<(), Refusal> {
         let PartitionView { log_start, last_stable, .. } = log.published;
@@ -47,7 +47,7 @@ impl FetchReader {
             start = offsets.start;
             step = (step * 4).min(LARGEST_STEP);
         };
-        log.set_tail(EmptyTail { offsets: start..last_stable, is_whole });
+        log.set_tail(TailWithoutRecords { offsets: start..last_stable, is_whole });
         Ok(())
     }
 

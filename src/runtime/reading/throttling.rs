@@ -1,7 +1,7 @@
 //! Measures clients against their quotas. Usage is kept in memory only, so no owner is involved, and every client starts afresh
 //! after a restart.
 
-use crate::events::warnings::WarningLog;
+use crate::events::warnings::WarningThrottle;
 use crate::reading::FetchReader;
 use oncelog_engine::access::Principal;
 use oncelog_engine::quota::{QuotaDirection, QuotaUsage};
@@ -14,12 +14,16 @@ pub(crate) struct Throttling {
     usage: Mutex<QuotaUsage>,
     /// Its keys are random, so a client cannot choose an id that shares the account of another.
     hasher: RandomState,
-    log: WarningLog,
+    log: WarningThrottle,
 }
 
 impl Throttling {
     pub(crate) fn new(burst_ms: i64) -> Self {
-        Self { usage: Mutex::new(QuotaUsage::new(burst_ms)), hasher: RandomState::new(), log: WarningLog::default() }
+        Self {
+            usage: Mutex::new(QuotaUsage::new(burst_ms)),
+            hasher: RandomState::new(),
+            log: WarningThrottle::default(),
+        }
     }
 }
 

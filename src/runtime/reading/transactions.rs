@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use oncelog_engine::log::outline::{TxnExtent, extents};
 use oncelog_engine::partition::AbortedTxn;
-use oncelog_engine::txn::lost::BatchPicker;
+use oncelog_engine::txn::lost::TxnBatchPicker;
 use oncelog_engine::{Offset, Outcome, Producer, Refusal, SortedMap};
 
 use super::FetchReader;
@@ -184,7 +184,7 @@ impl FetchReader {
     ) -> Result<Option<Vec<[Offset; 2]>>, Refusal> {
         let heads = self.batch_heads(log, offsets, *heads_left)?;
         *heads_left = heads_left.saturating_sub(heads.len());
-        let mut picker = BatchPicker::new(producer, offsets.start, offsets.end - 1);
+        let mut picker = TxnBatchPicker::new(producer, offsets.start, offsets.end - 1);
         let mut ranges: Vec<[Offset; 2]> = Vec::new();
         for header in heads.iter().map(|head| head.header).filter(|header| picker.picks(header)) {
             match ranges.last_mut() {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::incarnations::wall_ms_of;
-use oncelog_engine::log::loss::{LogLoss, LossNote, NotedPartition, streams_application};
+use oncelog_engine::log::loss::{LogLoss, LossNotePartition, RestoreLossNote, streams_application};
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::{PartitionId, Producer, SortedMap, SortedSet, TopicId};
 use oncelog_store::log::last_write;
@@ -15,14 +15,14 @@ use oncelog_store::{StoreError, parallel, restored};
 
 use super::PartitionRecovery;
 use super::restored::commit;
-use crate::owners::partition::load::PartitionSource;
-use crate::owners::partition::restore_gap::GapOrder;
+use crate::owners::partition::load::PartitionOpenArgs;
+use crate::owners::partition::restore_gap::RestoreGapRequest;
 
-pub(super) type GapOrders = SortedMap<PartitionId, Arc<GapOrder>>;
+pub(super) type GapOrders = SortedMap<PartitionId, Arc<RestoreGapRequest>>;
 
 impl PartitionRecovery<'_> {
     /// Returns the notes, after it has stored in them what only the first startup can tell.
-    pub(super) fn complete_notes(&self, is_restored: bool) -> Result<Vec<LossNote>, StoreError> {
+    pub(super) fn complete_notes(&self, is_restored: bool) -> Result<Vec<RestoreLossNote>, StoreError> {
         let mut notes = restored::notes(self.disk)?;
         if !is_restored {
             // An earlier release has removed the mark of such a note, and has used the offsets already.
@@ -30,7 +30,7 @@ impl PartitionRecovery<'_> {
             return Ok(notes);
         }
         if notes.is_empty() {
-            notes.push(LossNote::unknown(self.now.wall_ms));
+            notes.push(RestoreLossNote::unknown(self.now.wall_ms));
         }
         for note in notes.iter_mut().filter(|note| note.parts_end.is_none()) {
             note.parts_end = Some(self.coordinator.id_counters().next_part);
@@ -47,7 +47,7 @@ impl PartitionRecovery<'_> {
         let first_start = self.settings.starts.ranges().first().map_or(0, |range| range.first);
         let mut wall_ms = wall_ms_of(first_start);
         let sources = self.coordinator.all_parts().filter_map(|(part, row)| (self.source)(part, row)).collect();
-        let read = |source: PartitionSource| last_write(&source.disk, Path::new(&source.dir));
+        let read = |source: PartitionOpenArgs| last_write(&source.disk, Path::new(&source.dir));
         for found in parallel::map(self.disk.sizes().threads, sources, read) {
             match found {
                 Ok(found) => wall_ms = wall_ms.max(found.wall_ms),
@@ -60,7 +60,7 @@ impl PartitionRecovery<'_> {
     }
 
     /// Call this after the clients are fenced, because that decides which transactions may still commit.
-    pub(super) fn gap_orders(&mut self, notes: &[LossNote]) -> Result<GapOrders, StoreError> {
+    pub(super) fn gap_orders(&mut self, notes: &[RestoreLossNote]) -> Result<GapOrders, StoreError> {
         let mut orders = GapOrders::new();
         if notes.is_empty() {
             return Ok(orders);
@@ -77,7 +77,7 @@ impl PartitionRecovery<'_> {
         for (id, row) in self.coordinator.all_parts() {
             let Some(topic) = self.coordinator.stored_catalog().topic_by_id(row.topic) else { continue };
             let name = topic.name.as_str();
-            let part = NotedPartition {
+            let part = LossNotePartition {
                 id,
                 dir: &partition_dir(name, row.index),
                 topic: name,
@@ -90,7 +90,7 @@ impl PartitionRecovery<'_> {
                 || self.coordinator.pending_decisions().any(|(_, pending)| pending.parts.contains_key(&id));
             if !losses.is_empty() && (!is_in(Bug::RestoreUsesOffsetsAgain) || is_pending()) {
                 let may_commit = may_commit.remove(&id).unwrap_or_default();
-                orders.insert(id, Arc::new(GapOrder { losses, producer, may_commit }));
+                orders.insert(id, Arc::new(RestoreGapRequest { losses, producer, may_commit }));
             }
         }
         Ok(orders)

@@ -16,7 +16,7 @@ use oncelog_engine::coordinator::recover::ReconciledTxn;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::partition::{MarkerRequest, WriteGrant};
 use oncelog_engine::txn::end::{MarkerState, PendingMarkers, after_failure};
-use oncelog_engine::txn::late::CarrierConnection;
+use oncelog_engine::txn::late::LastConnection;
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet};
 use oncelog_store::disk::Disk;
 use oncelog_store::journal::ReplayedLog;
@@ -25,8 +25,8 @@ use oncelog_store::{StoreError, parallel};
 use crate::events::Event;
 use crate::messages::PartitionMessage;
 use crate::owners::partition::lifecycle::{MarkerWrite, marker_write, orphan_marker};
-use crate::owners::partition::load::PartitionSource;
-use crate::owners::partition::published::{Availability, OldestOpen, PartitionView, SharedPartition};
+use crate::owners::partition::load::PartitionOpenArgs;
+use crate::owners::partition::published::{Availability, OldestOpenTxn, PartitionView, SharedPartition};
 use crate::owners::partition::turn::BrokerPhase;
 use crate::owners::partition::{PartitionOwner, PartitionSettings};
 use crate::recovery::losses::GapOrders;
@@ -42,7 +42,7 @@ pub struct PartitionRecovery<'a> {
     pub settings: &'a PartitionSettings,
     /// Whether the previous process shut down cleanly.
     pub clean: bool,
-    pub source: &'a dyn Fn(PartitionId, &PartitionRow) -> Option<PartitionSource>,
+    pub source: &'a dyn Fn(PartitionId, &PartitionRow) -> Option<PartitionOpenArgs>,
     /// The result of the journal replay for each log.
     pub replayed: &'a SortedMap<PartitionId, ReplayedLog>,
     pub now: Now,
@@ -60,7 +60,7 @@ struct RecoveredPartitions {
     opened: SortedMap<PartitionId, OpenedPartition>,
     damaged: SortedSet<PartitionId>,
     /// The partitions that could not be opened for lack of disk space or file descriptors.
-    unopened: SortedMap<PartitionId, (PartitionSource, MarkerBacklog)>,
+    unopened: SortedMap<PartitionId, (PartitionOpenArgs, MarkerBacklog)>,
 }
 
 impl PartitionRecovery<'_> {
@@ -171,7 +171,7 @@ impl PartitionRecovery<'_> {
         let settings = self.settings;
         let now = self.now;
         let are_too_many = sources.len() > self.disk.sizes().open_logs;
-        let load = |(part, source): (PartitionId, PartitionSource)| {
+        let load = |(part, source): (PartitionId, PartitionOpenArgs)| {
             let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(settings)));
             let owner = PartitionOwner::load(part, source.clone(), settings.clone(), Arc::clone(&shared), now);
             let owner =
@@ -253,14 +253,14 @@ impl PartitionRecovery<'_> {
     }
 
     /// Returns the oldest transaction that is open in the partition or has a pending marker there.
-    fn oldest_in(&self, part: PartitionId) -> Option<OldestOpen> {
+    fn oldest_in(&self, part: PartitionId) -> Option<OldestOpenTxn> {
         let open = self.coordinator.open_transactions().filter(|(_, _, ongoing)| ongoing.parts.contains(&part));
         let open = open.map(|(_, txn, ongoing)| (ongoing.started_wall_ms, txn.producer));
         let pending = self.coordinator.pending_decisions().filter(|(_, pending)| pending.parts.contains_key(&part));
         let pending = pending.map(|(decision_id, pending)| {
             (self.coordinator.decided_txn_start_ms(decision_id, pending), pending.marker)
         });
-        open.chain(pending).min().map(|(started_wall_ms, producer)| OldestOpen { producer, started_wall_ms })
+        open.chain(pending).min().map(|(started_wall_ms, producer)| OldestOpenTxn { producer, started_wall_ms })
     }
 
     /// Writes and flushes every pending marker, oldest decision first.
@@ -328,7 +328,7 @@ impl PartitionRecovery<'_> {
                 producer: txn.producer,
                 txn_no,
                 started_wall_ms,
-                carrier: CarrierConnection::default(),
+                carrier: LastConnection::default(),
             };
             for part in ongoing.parts.iter() {
                 grants.entry(*part).or_default().push(PartitionMessage::Grant(grant.clone()));

@@ -26,7 +26,7 @@ use super::PartitionRecovery;
 use crate::events::EventReaders;
 use crate::owners::coordinator::CoordinatorSettings;
 use crate::owners::group_commit::{CommitStorage, FlushRows, GroupCommit};
-use crate::owners::partition::load::PartitionSource;
+use crate::owners::partition::load::PartitionOpenArgs;
 use crate::owners::partition::{PartitionSettings, UnverifiedTotal};
 use crate::scheduler::partitions::PartitionTable;
 
@@ -69,7 +69,7 @@ pub struct RecoveryInputs<'a> {
     pub defaults: TopicDefaults,
     pub limits: CoordinatorLimits,
     pub wrap_store: WrapStore<'a>,
-    pub source: &'a dyn Fn(&Catalog, &PartitionRow) -> Option<PartitionSource>,
+    pub source: &'a dyn Fn(&Catalog, &PartitionRow) -> Option<PartitionOpenArgs>,
     /// The pause before each of the [`BUSY_TRIES`].
     pub busy_pause: Duration,
 }

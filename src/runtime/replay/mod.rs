@@ -14,7 +14,7 @@ use oncelog_engine::batch::{self, BatchHeader, add_sequence};
 use oncelog_engine::coordinator::unfinished::NumberedTxn;
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::TxnAddition;
-use oncelog_engine::txn::lost::{BatchPicker, NoReplay, TxnRecords, replay_id};
+use oncelog_engine::txn::lost::{ReplayRefusal, TxnBatchPicker, TxnRecordRange, replay_id};
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, TransactionalId};
 
 use crate::broker::{ValidatedBatch, expect_reply};
@@ -43,7 +43,7 @@ pub trait ReplayCalls {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplayError {
-    Refused(NoReplay),
+    Refused(ReplayRefusal),
     /// This attempt was aborted or fenced, or the commit is no longer lost.
     Overtaken,
     /// The result is unknown, and the replay may be repeated.
@@ -132,13 +132,13 @@ impl<'a, C: ReplayCalls> CommitReplay<'a, C> {
         let mut all = Vec::with_capacity(self.lost.txn.parts.len());
         for (part, records) in &self.lost.txn.parts {
             let found = match *records {
-                TxnRecords::Between { first, last } => self.copy(*part, first, last, writing).await,
-                TxnRecords::None | TxnRecords::Unknown => Ok(None),
+                TxnRecordRange::Between { first, last } => self.copy(*part, first, last, writing).await,
+                TxnRecordRange::None | TxnRecordRange::Unknown => Ok(None),
             };
             match found {
                 Ok(Some(found)) => all.push(found),
                 Ok(None) | Err(Refusal::OffsetOutOfRange | Refusal::UnknownTopicOrPartition) => {
-                    return Err(ReplayError::Refused(NoReplay::Gone(*part)));
+                    return Err(ReplayError::Refused(ReplayRefusal::Gone(*part)));
                 }
                 Err(refusal) => return Err(refusal.into()),
             }
@@ -154,7 +154,7 @@ impl<'a, C: ReplayCalls> CommitReplay<'a, C> {
         last: Offset,
         writing: Option<&Writing>,
     ) -> Result<Option<LostRecords>, Refusal> {
-        let mut picker = BatchPicker::new(self.lost.txn.producer, first, last);
+        let mut picker = TxnBatchPicker::new(self.lost.txn.producer, first, last);
         let mut found = LostRecords { part, records: 0, bytes: 0 };
         let mut sequence = 0;
         let mut from = first;

@@ -18,7 +18,7 @@ const MAX_SKIPPED: u32 = 16;
 
 /// Counts the requests whose answers wait for a commit.
 #[derive(Debug, Default)]
-pub struct CommitWaiters {
+pub struct CommitWaiterCount {
     connections: AtomicUsize,
     arrived: AtomicU64,
     answered: AtomicU64,
@@ -32,7 +32,7 @@ pub(crate) struct Counts {
     answered: u64,
 }
 
-impl CommitWaiters {
+impl CommitWaiterCount {
     /// `waiting` is the number of the connection's own requests before this one.
     #[inline]
     pub fn arrive(&self, waiting: usize) {

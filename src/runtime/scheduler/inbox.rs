@@ -170,7 +170,7 @@ impl CoordinatorInbox {
 }
 
 /// What the coordinator's thread takes out of the inbox for one turn.
-pub struct ThreadTurn {
+pub struct InboxBatch {
     owner: Box<Coordinator>,
     messages: Vec<CoordinatorMessage>,
     /// Whether nothing has happened for [`IDLE_MS`].
@@ -192,8 +192,8 @@ impl CoordinatorInbox {
         }
     }
 
-    pub fn run_turn(&self, next: ThreadTurn, router: &Router) -> Result<Box<Coordinator>, StoreError> {
-        let ThreadTurn { mut owner, messages, is_idle } = next;
+    pub fn run_turn(&self, next: InboxBatch, router: &Router) -> Result<Box<Coordinator>, StoreError> {
+        let InboxBatch { mut owner, messages, is_idle } = next;
         turn(&mut owner, messages, self.clock.now(), router)?;
         let backups = router.partitions.backups();
         backups.capture(&owner, &self.clock, &|unopened| router.partitions.files(unopened))?;
@@ -204,7 +204,7 @@ impl CoordinatorInbox {
     }
 
     /// Lends the owner to rounds until a message or deadline needs this thread.
-    fn wait_for_turn(&self, owner: Box<Coordinator>, router: &Router) -> Option<ThreadTurn> {
+    fn wait_for_turn(&self, owner: Box<Coordinator>, router: &Router) -> Option<InboxBatch> {
         let idle = Duration::from_millis(IDLE_MS.into());
         let until_deadline = owner.deadline_mono_ms().and_then(|at| self.clock.sleep_until(at));
         let wait = until_deadline.map_or(idle, |until| until.min(idle));
@@ -224,12 +224,12 @@ impl CoordinatorInbox {
     }
 
     /// Waits until no round has the owner. Returns `None` if a round's turn has failed.
-    fn take_back(&self, mut state: MutexGuard<'_, InboxState>, has_slept_long: bool) -> Option<ThreadTurn> {
+    fn take_back(&self, mut state: MutexGuard<'_, InboxState>, has_slept_long: bool) -> Option<InboxBatch> {
         // From here on a round that returns the owner wakes this thread.
         state.wakes_mono_ms = i64::MAX;
         self.changed.condvar().wait_while(&mut state, |state| state.owner.is_none() && !state.has_failed);
         let is_idle = has_slept_long && state.round_turns == 0;
-        Some(ThreadTurn { owner: state.owner.take()?, messages: state.messages.take(), is_idle })
+        Some(InboxBatch { owner: state.owner.take()?, messages: state.messages.take(), is_idle })
     }
 }
 
@@ -242,7 +242,7 @@ impl CoordinatorInbox {
         self.lend(&mut state, owner, router) && state.due_mono_ms > self.clock.mono_ms()
     }
 
-    pub fn end_wait(&self) -> Option<ThreadTurn> {
+    pub fn end_wait(&self) -> Option<InboxBatch> {
         self.take_back(self.state.lock(), false)
     }
 

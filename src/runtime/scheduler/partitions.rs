@@ -21,19 +21,19 @@ use oncelog_engine::partition::MarkerRequest;
 use oncelog_engine::{Now, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 use oncelog_metrics::SyncedFile;
 use oncelog_store::StoreError;
-use oncelog_store::damage_notes::{ReadAt, ReadKind};
+use oncelog_store::damage_notes::{ReadKind, RepeatableRead};
 use oncelog_store::disk::FlushRoute;
 use oncelog_store::log::uncached_for_opening;
 use oncelog_store::space::DiskSpace;
-use oncelog_store::this_boot::ThisBoot;
+use oncelog_store::this_boot::BootNotesFile;
 
-use crate::events::warnings::WarningLog;
+use crate::events::warnings::WarningThrottle;
 use crate::messages::{PartitionConfig, PartitionMessage, SealReport};
-use crate::owners::backup::{BackupFiles, BackupState, FilesLookup};
+use crate::owners::backup::{BackupFiles, BackupFilesLookup, BackupState};
 use crate::owners::damage::DamageRegistry;
 use crate::owners::group_commit::GroupCommit;
 use crate::owners::partition::lifecycle::PartitionLifecycle;
-use crate::owners::partition::load::PartitionSource;
+use crate::owners::partition::load::PartitionOpenArgs;
 use crate::owners::partition::ownerless::reply_gone;
 use crate::owners::partition::producer_count::{excludes_transactions, expiry_interval_ms, is_full};
 use crate::owners::partition::published::{Availability, SharedPartition};
@@ -110,7 +110,7 @@ impl PartitionTable {
     }
 
     /// Adds a partition; it is loaded at its first message.
-    pub fn add(&self, part: PartitionId, source: PartitionSource) {
+    pub fn add(&self, part: PartitionId, source: PartitionOpenArgs) {
         let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.settings)));
         let lifecycle = PartitionLifecycle::unloaded(part, source, self.settings.clone(), Arc::clone(&shared));
         self.put_slot(part, shared, lifecycle);
@@ -136,7 +136,7 @@ impl PartitionTable {
     pub(crate) fn add_unopened(
         &self,
         part: PartitionId,
-        source: PartitionSource,
+        source: PartitionOpenArgs,
         known: Vec<Producer>,
         backlog: MarkerBacklog,
     ) {
@@ -147,7 +147,7 @@ impl PartitionTable {
     }
 
     /// Adds a partition that recovery found damaged.
-    pub(crate) fn add_damaged(&self, part: PartitionId, damage: DataDamage, source: PartitionSource) {
+    pub(crate) fn add_damaged(&self, part: PartitionId, damage: DataDamage, source: PartitionOpenArgs) {
         let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.settings)));
         let lifecycle = PartitionLifecycle::damaged(
             part,
@@ -163,7 +163,7 @@ impl PartitionTable {
 
     fn record_quarantine(&self, lifecycle: &PartitionLifecycle, shared: &SharedPartition) {
         if let Some(damage) = lifecycle.damage() {
-            let read = ReadAt { from: shared.published().high_watermark.max(0), kind: ReadKind::Opening };
+            let read = RepeatableRead { from: shared.published().high_watermark.max(0), kind: ReadKind::Opening };
             self.damages.record(lifecycle.part(), read, damage);
         }
     }
@@ -231,7 +231,7 @@ impl PartitionTable {
 
     /// Lists the files of all partitions for a backup, and fails if any cannot be read. No turn may run meanwhile.
     /// `unopened` holds earlier lookups, each valid until its partition is opened.
-    pub fn files(&self, unopened: &SortedMap<PartitionId, FilesLookup>) -> Result<Vec<BackupFiles>, String> {
+    pub fn files(&self, unopened: &SortedMap<PartitionId, BackupFilesLookup>) -> Result<Vec<BackupFiles>, String> {
         let slots = self.slots.read();
         let located =
             |(part, slot): (&PartitionId, &Arc<PartitionSlot>)| slot.lifecycle.lock().files(unopened.get(part));
@@ -246,11 +246,11 @@ impl PartitionTable {
         &self.settings.commits
     }
 
-    pub fn warnings(&self) -> &WarningLog {
+    pub fn warnings(&self) -> &WarningThrottle {
         self.settings.events.warnings()
     }
 
-    pub fn this_boot(&self) -> &ThisBoot {
+    pub fn this_boot(&self) -> &BootNotesFile {
         &self.settings.this_boot
     }
 
@@ -282,7 +282,7 @@ impl PartitionTable {
     }
 
     /// Returns the directory and settings of a partition that has not been opened since startup.
-    pub fn unopened(&self, slot: &PartitionSlot) -> Option<PartitionSource> {
+    pub fn unopened(&self, slot: &PartitionSlot) -> Option<PartitionOpenArgs> {
         slot.lifecycle.lock().unopened().cloned()
     }
 

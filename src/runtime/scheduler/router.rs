@@ -23,7 +23,7 @@ use crate::scheduler::rounds::RoundQueue;
 pub type AddPartitions = Box<dyn Fn(&CatalogUpdate, &PartitionTable) + Send + Sync>;
 
 /// Called when the state on disk has become unknown. Outside tests it restarts the process and does not return.
-pub type OnBroken = Box<dyn Fn(&StoreError) + Send + Sync>;
+pub type BrokenStoreHandler = Box<dyn Fn(&StoreError) + Send + Sync>;
 
 /// Holds every destination of an [`Outgoing`] message.
 pub struct Router {
@@ -38,7 +38,7 @@ pub struct Router {
     has_quotas: AtomicBool,
     metrics: Arc<Metrics>,
     add_partitions: AddPartitions,
-    on_broken: OnBroken,
+    on_broken: BrokenStoreHandler,
     broken: OnceLock<String>,
     disk_full: Mutex<Option<String>>,
 }
@@ -50,7 +50,7 @@ pub struct RouterParts {
     pub access: Arc<AccessRules>,
     pub metrics: Arc<Metrics>,
     pub add_partitions: AddPartitions,
-    pub on_broken: OnBroken,
+    pub on_broken: BrokenStoreHandler,
 }
 
 impl Router {

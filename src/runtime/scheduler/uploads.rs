@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 
 use oncelog_clock::Clock;
-use oncelog_cluster::{FileNumber, LeaderWriter, PendingPack, RecordLifetime};
+use oncelog_cluster::{FileNumber, LeaderWriter, PendingUploadObject, RecordRetention};
 use oncelog_engine::SortedMap;
 use oncelog_metrics::Metrics;
 
@@ -51,7 +51,7 @@ struct Offer<T> {
 /// An object takes offers of one kind.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Kind {
-    lifetime: RecordLifetime,
+    lifetime: RecordRetention,
     is_small: bool,
 }
 
@@ -137,7 +137,8 @@ impl<T> PendingUploads<T> {
     /// Uploads the next object, and returns the tokens that are done. It returns none after a second without an offer.
     pub fn upload_next(&self, writer: &Arc<LeaderWriter>, clock: &Clock, metrics: &Metrics) -> Vec<T> {
         let Some((number, files)) = self.await_object(writer, clock) else { return Vec::new() };
-        let uploaded = PendingPack::of(writer, &files).and_then(|pack| pack.map_or(Ok(0), PendingPack::upload));
+        let uploaded =
+            PendingUploadObject::of(writer, &files).and_then(|pack| pack.map_or(Ok(0), PendingUploadObject::upload));
         let mut state = self.state.lock();
         let mut tokens = state.running.remove(&number).map(|upload| upload.tokens).unwrap_or_default();
         match uploaded {

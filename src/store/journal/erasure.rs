@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 
-use super::{Halves, Journal, Zeroing};
+use super::{Halves, Journal, JournalZeroFill};
 
 /// Where a half may hold records or rows.
 #[derive(Clone, Default)]
@@ -46,7 +46,7 @@ impl Residue {
 }
 
 impl Journal {
-    /// Begins to erase all frames that are written so far. No [`Zeroing`] may be in flight.
+    /// Begins to erase all frames that are written so far. No [`JournalZeroFill`] may be in flight.
     pub fn begin_erasure(&mut self) {
         let Some(halves) = &mut self.halves else { return };
         for half in [&mut halves.active, &mut halves.other] {
@@ -65,7 +65,7 @@ impl Journal {
     }
 
     /// Returns the next write of the erasure, unless that waits for a frame or a settlement.
-    pub fn next_erasure(&mut self) -> Option<Zeroing> {
+    pub fn next_erasure(&mut self) -> Option<JournalZeroFill> {
         let halves = self.halves.as_mut()?;
         let is_free = halves.is_other_free() || is_in(Bug::HalfErasedEarly);
         // The write must not block a swap that the next entry needs.
@@ -75,11 +75,11 @@ impl Journal {
         let Range { start, end } = halves.other.residue.stale;
         halves.is_zeroing = true;
         let start = start.max(end.saturating_sub(halves.sizes.new_half_bytes));
-        Some(Zeroing { half: halves.other.clone(), range: start..end })
+        Some(JournalZeroFill { half: halves.other.clone(), range: start..end })
     }
 
     /// Completes that write. `None` means that the disk has refused it, which leaves the rest to the next erasure.
-    pub fn erased(&mut self, written: Option<&Zeroing>) {
+    pub fn erased(&mut self, written: Option<&JournalZeroFill>) {
         let Some(halves) = &mut self.halves else { return };
         halves.is_zeroing = false;
         match written {

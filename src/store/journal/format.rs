@@ -3,7 +3,7 @@
 use bytes::{Buf, BufMut};
 
 use oncelog_engine::PartitionId;
-use oncelog_engine::batch::{AssignedBatch, BatchPieces};
+use oncelog_engine::batch::{BatchPieces, BatchWithOffsets};
 use oncelog_engine::fields::RowReader;
 
 use crate::log::LogPosition;
@@ -67,7 +67,7 @@ impl<B: AsRef<[u8]>> EntryContent for B {
 /// The bytes of a queued entry. Batches stay in the memory of their requests until they are copied into a frame.
 pub(super) enum Held {
     Bytes(Vec<u8>),
-    Batches { batches: Vec<AssignedBatch>, size: usize },
+    Batches { batches: Vec<BatchWithOffsets>, size: usize },
 }
 
 impl EntryContent for Held {

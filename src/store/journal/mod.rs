@@ -28,7 +28,7 @@ pub use reread::read_replayed_files;
 pub use start::{JournaledRows, OpenedJournal, remove_files, start};
 pub use stored::StoredJournal;
 
-use oncelog_engine::batch::AssignedBatch;
+use oncelog_engine::batch::BatchWithOffsets;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::{PartitionId, SortedMap};
 
@@ -61,8 +61,8 @@ pub fn is_journal_file(name: &str) -> bool {
 /// 2. Write: `next_frame`, then [`JournalFrame::write`], then `written`. The entries are now durable.
 /// 3. Settle, in the background: `next_settlement`, then the flushes of the [`JournalSettlement`], then `settled`. Busy logs are
 ///    also flushed in between (`next_write_back`), so that no flush is long.
-/// 4. Grow, in the background: `next_extension`, then [`Zeroing::write`], then `extended`.
-/// 5. Erase, on the same thread (`erasure.rs`): `begin_erasure`, and then `next_erasure`, [`Zeroing::write`] and `erased`.
+/// 4. Grow, in the background: `next_extension`, then [`JournalZeroFill::write`], then `extended`.
+/// 5. Erase, on the same thread (`erasure.rs`): `begin_erasure`, and then `next_erasure`, [`JournalZeroFill::write`] and `erased`.
 #[derive(Default)]
 pub struct Journal {
     halves: Option<Halves>,
@@ -165,9 +165,9 @@ impl Journal {
     }
 
     /// Queues the batches that end where `job` does. Everything before them must be flushed or queued already.
-    pub fn add_batches(&mut self, part: PartitionId, job: SyncJob, batches: Vec<AssignedBatch>) -> u64 {
+    pub fn add_batches(&mut self, part: PartitionId, job: SyncJob, batches: Vec<BatchWithOffsets>) -> u64 {
         let end = job.position();
-        let size = AssignedBatch::size_of(&batches);
+        let size = BatchWithOffsets::size_of(&batches);
         let batches = Held::Batches { size, batches };
         let earlier_bytes = self.unsettled_logs.get(&part).map_or(0, |log| log.new_bytes);
         let new_bytes = earlier_bytes + size;
@@ -310,12 +310,12 @@ impl Journal {
     }
 
     /// Returns the next write that grows the idle half, if it should grow.
-    pub fn next_extension(&mut self) -> Option<Zeroing> {
+    pub fn next_extension(&mut self) -> Option<JournalZeroFill> {
         self.halves.as_mut()?.next_extension()
     }
 
     /// Completes an extension. `None` means that the disk was full, and the half stays at its size.
-    pub fn extended(&mut self, written: Option<&Zeroing>) {
+    pub fn extended(&mut self, written: Option<&JournalZeroFill>) {
         if let Some(halves) = &mut self.halves {
             halves.extended(written);
         }
@@ -372,7 +372,7 @@ struct Slot {
 }
 
 /// A write that extends or erases a half.
-pub struct Zeroing {
+pub struct JournalZeroFill {
     half: Half,
     range: Range<usize>,
 }
@@ -383,7 +383,7 @@ impl Slot {
     }
 }
 
-impl Zeroing {
+impl JournalZeroFill {
     /// Writes the zeros.
     pub fn write(&self) -> Result<(), StoreError> {
         let mut buffer = Vec::new();
@@ -397,7 +397,7 @@ impl Half {
     fn create(disk: &dyn Disk, name: &'static str) -> Result<Self, StoreError> {
         let file = disk.create(Path::new(name)).map_err(|error| StoreError::from_write(name, &error))?;
         let bytes = disk.sizes().new_half_bytes;
-        let zeros = Zeroing { half: Self { name, file, bytes, residue: Residue::default() }, range: 0..bytes };
+        let zeros = JournalZeroFill { half: Self { name, file, bytes, residue: Residue::default() }, range: 0..bytes };
         zeros.write()?;
         Ok(zeros.half)
     }
@@ -523,15 +523,16 @@ impl Halves {
         self.other.bytes < self.min_bytes.min(self.target_bytes)
     }
 
-    fn next_extension(&mut self) -> Option<Zeroing> {
+    fn next_extension(&mut self) -> Option<JournalZeroFill> {
         let bytes =
             self.target_bytes.saturating_sub(self.other.bytes).min(GROWTH_PER_WRITE * self.sizes.new_half_bytes);
         // Optional growth stops once the next entry may not fit, because it would block the swap.
         self.is_zeroing = bytes > 0 && (self.must_grow() || self.has_room());
-        self.is_zeroing.then(|| Zeroing { half: self.other.clone(), range: self.other.bytes..self.other.bytes + bytes })
+        self.is_zeroing
+            .then(|| JournalZeroFill { half: self.other.clone(), range: self.other.bytes..self.other.bytes + bytes })
     }
 
-    fn extended(&mut self, written: Option<&Zeroing>) {
+    fn extended(&mut self, written: Option<&JournalZeroFill>) {
         self.is_zeroing = false;
         match written {
             Some(extension) => self.other.bytes = extension.range.end,

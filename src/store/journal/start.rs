@@ -14,7 +14,7 @@ use crate::StoreError;
 use crate::disk::Disk;
 use crate::log::{displaced, free_journal_names, in_way_of_journal, is_dir};
 use crate::space::DiskSpace;
-use crate::this_boot::ThisBoot;
+use crate::this_boot::BootNotesFile;
 
 /// The journal uses at most the disk's size divided by this.
 const DISK_DIVISOR: u64 = 50;
@@ -28,7 +28,7 @@ pub trait JournaledRows {
     /// Records durably which journal is in use from now on. This retires the previous one.
     fn set_journal_id(&mut self, id: Option<u64>) -> Result<(), StoreError>;
     /// Makes the store record each commit there, so that a startup after a kill notices if one is lost.
-    fn count_commits_in(&mut self, _this_boot: &Arc<ThisBoot>) -> Result<(), StoreError> {
+    fn count_commits_in(&mut self, _this_boot: &Arc<BootNotesFile>) -> Result<(), StoreError> {
         Ok(())
     }
 }
@@ -41,7 +41,7 @@ pub struct OpenedJournal {
     pub rows: LoadedRows,
     /// The logs that had entries in the old journal, and those that must not be opened.
     pub logs: SortedMap<PartitionId, ReplayedLog>,
-    pub this_boot: Arc<ThisBoot>,
+    pub this_boot: Arc<BootNotesFile>,
 }
 
 impl OpenedJournal {
@@ -105,7 +105,7 @@ fn attempt(
         Some(_) => store.set_journal_id(Some(id))?,
         None => remove_files(&**disk)?,
     }
-    let this_boot = Arc::new(ThisBoot::begin(disk, rows.id_counters.next_part)?);
+    let this_boot = Arc::new(BootNotesFile::begin(disk, rows.id_counters.next_part)?);
     store.count_commits_in(&this_boot)?;
     Ok(OpenedJournal { journal: Journal { halves, ..Journal::default() }, rows, logs, this_boot })
 }

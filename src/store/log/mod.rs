@@ -54,7 +54,8 @@ use oncelog_engine::log::{LeaderEpochs, SegmentSettings, SegmentStats};
 pub use append::{AppendResult, SyncJob};
 pub use committed::{BatchDelivery, SkippedBytes};
 pub use compaction::{
-    CompactionChange, CompactionPass, CompactionStep, PROGRESS_FILE, PassLimits, SwapSizes, estimate_need, is_swap_file,
+    CompactionChange, CompactionPass, CompactionStep, PROGRESS_FILE, PassLimits, SegmentSwapSizes, estimate_need,
+    is_swap_file,
 };
 pub use directory::{
     DirOwner, LeftoverDirs, condemn_dir_of, delete_dir, delete_dir_of, dir_owner, dirs_with_records,
@@ -63,7 +64,7 @@ pub use directory::{
 pub use extent::{BatchSelection, SegmentExtent};
 pub use oncelog_engine::coordinator::rows::RecoveryPoint;
 pub use oncelog_engine::log::scan::CrashTail;
-pub use open::{EPOCHS_FILE, LogFacts, METADATA_FILE, OpenReport, TruncatedTail, TxnIndexes};
+pub use open::{EPOCHS_FILE, LogFacts, LogOpenReport, METADATA_FILE, TruncatedTail, TxnIndexes};
 pub use placement::{case_of, displaced, free_journal_names, in_way_of_journal, is_dir, stored_dir};
 pub use prefetch::{prefetch_for_opening, uncached_for_opening};
 pub use reader::{LogRead, LogReader, ReadOutcome};
@@ -71,11 +72,12 @@ pub use redo::LogRedo;
 pub use replay::LogVisitor;
 pub use restore_gaps::restore_gaps_of;
 pub use retention::{
-    DroppedSegments, FilesLeft, begins_before, bytes_of, end_of, has_deleted_segment, may_expire, unverified_bytes_of,
+    DroppedSegments, UndeletedFiles, begins_before, bytes_of, end_of, has_deleted_segment, may_expire,
+    unverified_bytes_of,
 };
 pub use salvage::SalvagedLog;
 pub use scrub::SegmentScrub;
-pub use span::{LogSpan, TxnIndexCopies, span_of};
+pub use span::{LogSpan, TxnIndexTrimmer, span_of};
 pub use timestamps::{TimestampOffset, TimestampSearch};
 pub use traffic::{LastWrite, last_write};
 pub use txn_indexes::COUNTS_FILE;
@@ -172,7 +174,7 @@ pub struct Log {
     unverified_bytes: u64,
     /// Segments that have left the log but whose files are not deleted yet, oldest first.
     dropped: VecDeque<Arc<Segment>>,
-    snapshots: KeepSnapshots,
+    snapshots: SnapshotsToKeep,
     /// The base offset of a segment that must not get another batch.
     overdue: Option<Offset>,
     unfinished_swap: SwapRemains,
@@ -180,7 +182,7 @@ pub struct Log {
 
 /// Which producer snapshots a recovery point keeps.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub enum KeepSnapshots {
+pub enum SnapshotsToKeep {
     /// The newest one and one fallback.
     #[default]
     Newest,

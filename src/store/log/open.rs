@@ -32,7 +32,7 @@ use crate::log::retention::remove_saved_bytes;
 use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
 use crate::log::txn_indexes::{are_complete_or_vouched_for, rebuild};
 use crate::log::window::{Walked, as_u64};
-use crate::log::{FileState, KeepSnapshots, Log, LogPosition, RecoveryPoint, SharedLog};
+use crate::log::{FileState, Log, LogPosition, RecoveryPoint, SharedLog, SnapshotsToKeep};
 pub use crate::names::{EPOCHS_FILE, METADATA_FILE};
 use crate::names::{PROVEN_END_SUFFIX, saved_from};
 
@@ -92,7 +92,7 @@ pub enum TxnIndexes {
 
 /// What happened while a log was opened, for logging and metrics.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OpenReport {
+pub struct LogOpenReport {
     pub next_offset: Offset,
     /// The offset of the snapshot that was loaded.
     pub snapshot_at: Option<Offset>,
@@ -158,7 +158,7 @@ impl Log {
         settings: SegmentSettings,
         facts: LogFacts<'_>,
         visitor: &mut dyn LogVisitor,
-    ) -> Result<(Self, OpenReport), StoreError> {
+    ) -> Result<(Self, LogOpenReport), StoreError> {
         prefetch_for_opening(&*disk, dir, facts.point);
         let location = LogDir { disk, dir: dir.to_path_buf() };
         let listing = DirListing::of(&location, &facts)?;
@@ -192,7 +192,7 @@ impl Log {
             rebuild(&found)?;
         }
         let changed = stored.as_ref() != Some(&epochs);
-        let opened = OpenReport {
+        let opened = LogOpenReport {
             next_offset: found.next_offset,
             snapshot_at,
             rejected_snapshots,
@@ -249,7 +249,7 @@ impl Log {
             aborted_counts,
             unverified_bytes: 0,
             dropped: VecDeque::new(),
-            snapshots: KeepSnapshots::default(),
+            snapshots: SnapshotsToKeep::default(),
             overdue: None,
             unfinished_swap: SwapRemains::default(),
         }

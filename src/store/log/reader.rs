@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use oncelog_engine::Offset;
 use oncelog_engine::batch::{BatchHeader, HEADER_BYTES, marker};
-use oncelog_engine::fetch::committed::HiddenStretches;
+use oncelog_engine::fetch::committed::AbortedOffsetRanges;
 use oncelog_engine::log::OffsetEntry;
 use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::partition::AbortedTxn;
@@ -422,7 +422,7 @@ pub(super) struct Hints {
     /// being sent.
     pub(super) has_failed: bool,
     pub(super) cold: ColdBytes,
-    pub(super) hidden: HiddenStretches,
+    pub(super) hidden: AbortedOffsetRanges,
 }
 
 /// The bytes that were last found missing from the page cache.

@@ -9,7 +9,7 @@ use crate::StoreError;
 use crate::disk::replace_file;
 use crate::log::open::EPOCHS_FILE;
 use crate::log::segment::{LogDir, Segment, path_text, remove_if_there};
-use crate::log::{FileState, KeepSnapshots, Log, RecoveryPoint};
+use crate::log::{FileState, Log, RecoveryPoint, SnapshotsToKeep};
 
 /// The second snapshot is a fallback in case the newest is unreadable.
 const KEPT_SNAPSHOTS: usize = 2;
@@ -33,7 +33,7 @@ impl Log {
         }
         let location = &self.shared.location;
         replace(location, &oncelog_engine::log::segments::file_name(at, FileKind::Snapshot), snapshot)?;
-        if self.snapshots == KeepSnapshots::Newest {
+        if self.snapshots == SnapshotsToKeep::Newest {
             remove_old_snapshots(location)?;
         }
         self.unverified_bytes = self.unsynced_bytes();

@@ -11,8 +11,8 @@ use std::path::Path;
 
 use oncelog_engine::Offset;
 use oncelog_engine::batch::{BatchHeader, remains};
-use oncelog_engine::log::loss::LastBatch;
-use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap, RestoreGaps};
+use oncelog_engine::log::loss::LastBatchKind;
+use oncelog_engine::log::restore_gaps::{RestoreGap, RestoreGapKind, RestoreGaps};
 use oncelog_engine::log::segments::is_filler;
 
 use crate::StoreError;
@@ -27,11 +27,11 @@ const KEPT_GAPS: usize = 64;
 const HEADS: usize = 1_024;
 
 /// Returns the suffixes of a gap's files in the order of their creation. The gap exists once the last one does.
-fn suffixes(kind: GapKind) -> &'static [&'static str] {
+fn suffixes(kind: RestoreGapKind) -> &'static [&'static str] {
     match kind {
-        GapKind::Open => &[OPEN_GAP_SUFFIX],
-        GapKind::Refusing => &[REFUSING_GAP_SUFFIX],
-        GapKind::Hidden => &[HIDDEN_GAP_SUFFIX, OPEN_GAP_SUFFIX],
+        RestoreGapKind::Open => &[OPEN_GAP_SUFFIX],
+        RestoreGapKind::Refusing => &[REFUSING_GAP_SUFFIX],
+        RestoreGapKind::Hidden => &[HIDDEN_GAP_SUFFIX, OPEN_GAP_SUFFIX],
     }
 }
 
@@ -43,8 +43,8 @@ fn name_of(gap: &RestoreGap, suffix: &str) -> String {
 pub(super) fn recorded_gaps(names: &[String]) -> RestoreGaps {
     let mut gaps: Vec<RestoreGap> = names.iter().filter_map(|name| parse_gap(name)).collect();
     for gap in &mut gaps {
-        if gap.kind == GapKind::Open && names.contains(&name_of(gap, HIDDEN_GAP_SUFFIX)) {
-            gap.kind = GapKind::Hidden;
+        if gap.kind == RestoreGapKind::Open && names.contains(&name_of(gap, HIDDEN_GAP_SUFFIX)) {
+            gap.kind = RestoreGapKind::Hidden;
         }
     }
     RestoreGaps::of(gaps)
@@ -52,8 +52,8 @@ pub(super) fn recorded_gaps(names: &[String]) -> RestoreGaps {
 
 pub(super) fn parse_gap(name: &str) -> Option<RestoreGap> {
     let (numbers, kind) = match name.strip_suffix(OPEN_GAP_SUFFIX) {
-        Some(numbers) => (numbers, GapKind::Open),
-        None => (name.strip_suffix(REFUSING_GAP_SUFFIX)?, GapKind::Refusing),
+        Some(numbers) => (numbers, RestoreGapKind::Open),
+        None => (name.strip_suffix(REFUSING_GAP_SUFFIX)?, RestoreGapKind::Refusing),
     };
     let (start, rest) = numbers.split_once('-')?;
     let (marker, note) = rest.split_once('-')?;
@@ -85,7 +85,7 @@ impl Log {
     }
 
     /// Returns the kind of the newest batch that ends a segment, apart from those of earlier gaps.
-    pub fn last_batch(&self) -> Result<LastBatch, StoreError> {
+    pub fn last_batch(&self) -> Result<LastBatchKind, StoreError> {
         let reader = self.reader();
         let unused = reader.restore_gaps().unused();
         for span in self.extents().iter().rev() {
@@ -94,8 +94,8 @@ impl Log {
                 continue;
             }
             match reader.heads(&last, 1).as_deref() {
-                Ok([head]) if head.header.is_transactional() => return Ok(LastBatch::Transactional),
-                Ok([head]) if !is_filler(&head.header) => return Ok(LastBatch::Plain),
+                Ok([head]) if head.header.is_transactional() => return Ok(LastBatchKind::Transactional),
+                Ok([head]) if !is_filler(&head.header) => return Ok(LastBatchKind::Plain),
                 Ok(_) => {}
                 // A damaged batch must not keep the whole partition out of service.
                 Err(error @ StoreError::Damaged(_)) => {
@@ -104,7 +104,7 @@ impl Log {
                 Err(error) => return Err(error.clone()),
             }
         }
-        Ok(LastBatch::None)
+        Ok(LastBatchKind::None)
     }
 
     /// Takes up the offsets below the gap's marker, and records the gap durably. The caller then appends the marker. The

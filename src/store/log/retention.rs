@@ -27,7 +27,7 @@ pub struct DroppedSegments {
 
 /// Whether dropped segments still have files to delete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FilesLeft {
+pub enum UndeletedFiles {
     Nothing,
     More,
 }
@@ -171,7 +171,7 @@ impl Log {
 
     /// Deletes the files of up to `most` dropped segments without flushing the directory. [`Log::open`] removes any
     /// that a crash brings back or that an error leaves.
-    pub fn unlink(&mut self, most: usize) -> Result<FilesLeft, StoreError> {
+    pub fn unlink(&mut self, most: usize) -> Result<UndeletedFiles, StoreError> {
         for _ in 0..most {
             let Some(segment) = self.dropped.pop_front() else { break };
             segment.remove()?;
@@ -179,7 +179,7 @@ impl Log {
                 remove_saved_bytes(&self.shared.location, &list(&self.shared.location)?, self.first_base())?;
             }
         }
-        Ok(if self.dropped.is_empty() { FilesLeft::Nothing } else { FilesLeft::More })
+        Ok(if self.dropped.is_empty() { UndeletedFiles::Nothing } else { UndeletedFiles::More })
     }
 }
 

@@ -10,7 +10,7 @@ use oncelog_engine::{Offset, SortedMap};
 use super::open::{DirListing, LogFacts, size_of_segment};
 use super::segment::LogDir;
 use super::txn_indexes::{Counted, counts_text, read_counts};
-use super::{KeepSnapshots, Log};
+use super::{Log, SnapshotsToKeep};
 use crate::StoreError;
 use crate::disk::Disk;
 
@@ -35,7 +35,7 @@ impl Log {
     }
 
     /// Sets which snapshots later recovery points keep.
-    pub fn keep_snapshots(&mut self, keeps: KeepSnapshots) {
+    pub fn keep_snapshots(&mut self, keeps: SnapshotsToKeep) {
         self.snapshots = keeps;
     }
 }
@@ -50,13 +50,13 @@ pub fn span_of(disk: Arc<dyn Disk>, dir: &Path, facts: &LogFacts<'_>) -> Result<
 
 /// Trims transaction indexes to the end of a copied log and builds the matching counts file.
 #[derive(Default)]
-pub struct TxnIndexCopies {
+pub struct TxnIndexTrimmer {
     copied: Vec<(Offset, Counted)>,
     /// The counts of the files that are copied.
     original: SortedMap<Offset, Counted>,
 }
 
-impl TxnIndexCopies {
+impl TxnIndexTrimmer {
     /// Begins a copy of the indexes of the log that is the root of `disk`. They must be read after this.
     pub fn of(disk: Arc<dyn Disk>) -> Result<Self, StoreError> {
         Ok(Self { copied: Vec::new(), original: read_counts(&LogDir { disk, dir: PathBuf::new() })? })

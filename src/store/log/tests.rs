@@ -19,7 +19,7 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use oncelog_engine::batch::CodecBudget;
-use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::samples::{TestRecord, assemble, encode, header};
 use oncelog_engine::batch::{BatchHeader, marker};
 use oncelog_engine::dice::{Dice, one_seed, seeds};
 use oncelog_engine::log::Incarnations;
@@ -97,7 +97,7 @@ impl Rig {
 
     /// Builds the next batch, with `records` records of `value_bytes` each and consecutive timestamps from `at_ms`.
     fn data(&mut self, records: i32, value_bytes: usize, at_ms: i64, producer: Option<i64>) -> Vec<u8> {
-        let entry = |at| SampleRecord { delta_ms: at, value: Some(vec![b'v'; value_bytes]), ..SampleRecord::default() };
+        let entry = |at| TestRecord { delta_ms: at, value: Some(vec![b'v'; value_bytes]), ..TestRecord::default() };
         let payload = encode(&(0..i64::from(records)).map(entry).collect::<Vec<_>>());
         let mut front = header(records);
         front.base_offset = self.log.next_offset();
@@ -155,7 +155,7 @@ impl Rig {
     }
 
     /// Opens the log on `disk` as after an unclean shutdown.
-    fn reopened(&self, disk: &MemDisk, proven_end: Offset) -> Result<(Log, OpenReport, State), StoreError> {
+    fn reopened(&self, disk: &MemDisk, proven_end: Offset) -> Result<(Log, LogOpenReport, State), StoreError> {
         open(
             disk,
             LogFacts {
@@ -180,7 +180,7 @@ fn clean_facts(point: Option<RecoveryPoint>) -> LogFacts<'static> {
     LogFacts { point, log_start: 0, clean: true, proven_end: 0, tail: CrashTail::MayBeTorn, starts: &ANY }
 }
 
-fn open(disk: &MemDisk, facts: LogFacts<'_>) -> Result<(Log, OpenReport, State), StoreError> {
+fn open(disk: &MemDisk, facts: LogFacts<'_>) -> Result<(Log, LogOpenReport, State), StoreError> {
     let mut state = State::new();
     let (log, opened) = Log::open(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, facts, &mut state)?;
     Ok((log, opened, state))

@@ -18,7 +18,7 @@ use super::load::Tables;
 use super::redo::{Statement, add};
 use super::sql_error;
 use crate::StoreError;
-use crate::disk::{Disk, ExcludedOutsiders};
+use crate::disk::{DeniedFileUsers, Disk};
 
 pub(super) const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS acl (resource_type INTEGER, pattern INTEGER, name TEXT, principal TEXT, host TEXT,
@@ -30,7 +30,7 @@ pub(super) const TABLES: &str = "
 
 /// SQLite creates its files with the mode 0644, as earlier releases did with the lock. Every other file is closed from
 /// its creation. Some volumes have no file modes, or belong to another user, so a failure is only a warning.
-pub(super) fn make_private(disk: &dyn Disk, files: &[&str], outsiders: ExcludedOutsiders) {
+pub(super) fn make_private(disk: &dyn Disk, files: &[&str], outsiders: DeniedFileUsers) {
     for file in files {
         if let Err(error) = disk.make_private(Path::new(file), outsiders)
             && error.kind() != std::io::ErrorKind::NotFound

@@ -8,12 +8,15 @@ use oncelog_engine::coordinator::history::HistoryRow;
 use oncelog_engine::coordinator::offsets::StoredOffset;
 use oncelog_engine::fields::{RowReader, RowWriter};
 use oncelog_engine::group::GroupOverrides;
-use oncelog_engine::group::share::{DeadRun, GiveUpCause, GiveUpFate, GivenUp, PendingBatch, WindowRow};
-use oncelog_engine::history::WaitingRow;
+use oncelog_engine::group::share::{
+    DeadLetterRange, GiveUpCause, GiveUpFate, GivenUpCounts, PendingDeadLetters, ShareWindowRow,
+};
+use oncelog_engine::history::UnwrittenHistoryRow;
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
-use oncelog_engine::txn::lost::{AbortedBy, AbortedOffset, LostStage, TxnRecords, UnfinishedTxn};
+use oncelog_engine::txn::lost::{AbortedBy, AbortedOffset, LostCommitStage, TxnRecordRange, UnfinishedTxn};
 use oncelog_engine::txn::{
-    ConsumerOffset, EarlierCommit, LaterCommit, OngoingTxn, OvertakenOffset, StagedOffset, TxnMetadata, TxnState,
+    ConsumerOffset, EarlierPlainCommit, LaterPlainCommit, OngoingTxn, OvertakenOffset, StagedOffset, TxnMetadata,
+    TxnState,
 };
 use oncelog_engine::{GroupId, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 
@@ -41,51 +44,51 @@ fn outcome(byte: u8) -> Option<Outcome> {
 }
 
 /// Encodes a share group's progress in a partition. A run that is done has -1 deliveries.
-pub(super) fn window_bytes(window: &WindowRow) -> Vec<u8> {
+pub(super) fn window_bytes(window: &ShareWindowRow) -> Vec<u8> {
     let mut out = RowWriter::versioned(WINDOW);
     out.i64(window.at_wall_ms).i64(window.end).count(window.runs.len());
     for (first, deliveries) in &window.runs {
         out.i64(*first).i16(deliveries.unwrap_or(-1));
     }
     // Older releases stop reading here.
-    if !window.dead.is_empty() || *window.given_up != GivenUp::default() {
+    if !window.dead.is_empty() || *window.given_up != GivenUpCounts::default() {
         put_dead_runs(&mut out, window.dead.iter());
         put_given_up(&mut out, &window.given_up);
     }
     out.finish()
 }
 
-fn put_dead_runs<'a>(out: &mut RowWriter, runs: impl ExactSizeIterator<Item = &'a DeadRun>) {
+fn put_dead_runs<'a>(out: &mut RowWriter, runs: impl ExactSizeIterator<Item = &'a DeadLetterRange>) {
     out.count(runs.len());
-    for DeadRun { offsets, deliveries, cause } in runs {
+    for DeadLetterRange { offsets, deliveries, cause } in runs {
         out.i64(offsets.start).i64(offsets.end).i16(*deliveries).u8(u8::from(*cause == GiveUpCause::Exhausted));
     }
 }
 
-fn dead_runs(from: &mut RowReader<'_>) -> Option<Vec<DeadRun>> {
+fn dead_runs(from: &mut RowReader<'_>) -> Option<Vec<DeadLetterRange>> {
     let runs = (0..from.count()?).map(|_| {
         let offsets = from.i64()?..from.i64()?;
         let deliveries = from.i16()?;
         let cause = *[GiveUpCause::Rejected, GiveUpCause::Exhausted].get(usize::from(from.u8()?))?;
-        (0 <= offsets.start && !offsets.is_empty()).then_some(DeadRun { offsets, deliveries, cause })
+        (0 <= offsets.start && !offsets.is_empty()).then_some(DeadLetterRange { offsets, deliveries, cause })
     });
     runs.collect()
 }
 
-fn put_given_up(out: &mut RowWriter, GivenUp { lettered, dropped, latest, pending_batch }: &GivenUp) {
+fn put_given_up(out: &mut RowWriter, GivenUpCounts { lettered, dropped, latest, pending_batch }: &GivenUpCounts) {
     out.i64(*lettered).i64(*dropped);
     put_dead_runs(out, latest.iter().map(|(run, _)| run));
     for (_, fate) in latest {
         out.u8(u8::from(*fate == GiveUpFate::Dropped));
     }
     out.u8(u8::from(pending_batch.is_some()));
-    if let Some(PendingBatch { to, producer, runs }) = pending_batch {
+    if let Some(PendingDeadLetters { to, producer, runs }) = pending_batch {
         out.i64(to.0).i64(producer.id).i16(producer.epoch);
         put_dead_runs(out, runs.iter());
     }
 }
 
-fn given_up(from: &mut RowReader<'_>) -> Option<GivenUp> {
+fn given_up(from: &mut RowReader<'_>) -> Option<GivenUpCounts> {
     let lettered = from.i64()?;
     let dropped = from.i64()?;
     let runs = dead_runs(from)?;
@@ -95,12 +98,12 @@ fn given_up(from: &mut RowReader<'_>) -> Option<GivenUp> {
     if from.u8()? == 1 {
         let to = PartitionId(from.i64()?);
         let producer = Producer { id: from.i64()?, epoch: from.i16()? };
-        pending_batch = Some(PendingBatch { to, producer, runs: dead_runs(from)? });
+        pending_batch = Some(PendingDeadLetters { to, producer, runs: dead_runs(from)? });
     }
-    Some(GivenUp { lettered, dropped, latest, pending_batch })
+    Some(GivenUpCounts { lettered, dropped, latest, pending_batch })
 }
 
-pub(super) fn window(body: &[u8]) -> Option<WindowRow> {
+pub(super) fn window(body: &[u8]) -> Option<ShareWindowRow> {
     let mut from = RowReader::versioned(body, WINDOW)?;
     let at_wall_ms = from.i64()?;
     let end = from.i64()?;
@@ -110,7 +113,7 @@ pub(super) fn window(body: &[u8]) -> Option<WindowRow> {
     let bounds = [-1].into_iter().chain(runs.iter().map(|(first, _)| *first)).chain([end]);
     let (dead, given_up) =
         if from.is_empty() { Default::default() } else { (dead_runs(&mut from)?, Arc::new(given_up(&mut from)?)) };
-    bounds.is_sorted_by(|one, next| one < next).then_some(WindowRow { runs, end, at_wall_ms, dead, given_up })
+    bounds.is_sorted_by(|one, next| one < next).then_some(ShareWindowRow { runs, end, at_wall_ms, dead, given_up })
 }
 
 pub(super) fn group_configs_bytes(configs: &GroupOverrides) -> Vec<u8> {
@@ -206,10 +209,10 @@ pub(super) fn put_staged(out: &mut RowWriter, staged: &StagedOffset) {
     // These fields come last because release 0.7.0 stops reading after the position.
     let Some(OvertakenOffset { earlier, later }) = staged.overtaken.as_deref() else { return };
     out.u8(u8::from(earlier.is_some()));
-    if let Some(EarlierCommit { order, from }) = earlier {
+    if let Some(EarlierPlainCommit { order, from }) = earlier {
         out.u64(*order).i64(*from);
     }
-    if let Some(LaterCommit { order, generation, position }) = later {
+    if let Some(LaterPlainCommit { order, generation, position }) = later {
         out.u64(*order).i32(*generation);
         put_position(out, position);
     }
@@ -227,10 +230,11 @@ pub(super) fn staged(body: &[u8]) -> Option<StagedOffset> {
 fn overtaken(from: &mut RowReader<'_>) -> Option<OvertakenOffset> {
     let mut overtaken = OvertakenOffset::default();
     if from.u8()? == 1 {
-        overtaken.earlier = Some(EarlierCommit { order: from.u64()?, from: from.i64()? });
+        overtaken.earlier = Some(EarlierPlainCommit { order: from.u64()?, from: from.i64()? });
     }
     if !from.is_empty() {
-        overtaken.later = Some(LaterCommit { order: from.u64()?, generation: from.i32()?, position: position(from)? });
+        overtaken.later =
+            Some(LaterPlainCommit { order: from.u64()?, generation: from.i32()?, position: position(from)? });
     }
     Some(overtaken)
 }
@@ -367,7 +371,7 @@ fn history(from: &mut RowReader<'_>, order: u64, wall_ms: i64) -> Option<History
         0 => {
             let incarnation = from.i32()?;
             let json = lz4_flex::decompress_size_prepended(from.blob()?).ok()?.into();
-            Some(HistoryRow::Waiting(Arc::new(WaitingRow { order, incarnation, wall_ms, json })))
+            Some(HistoryRow::Waiting(Arc::new(UnwrittenHistoryRow { order, incarnation, wall_ms, json })))
         }
         1 => Some(HistoryRow::Unbroken { is_relaxed: from.u8()? == 1 }),
         2 => Some(HistoryRow::Group(GroupId::from(from.text()?))),
@@ -380,16 +384,18 @@ pub(super) fn put_unfinished(out: &mut RowWriter, txn: &UnfinishedTxn) {
     out.text(txn.id.as_str()).i64(txn.started_wall_ms).u8(u8::from(txn.has_offsets)).count(txn.parts.len());
     for (part, records) in &txn.parts {
         match *records {
-            TxnRecords::Between { first, last } => out.i64(part.0).i64(first).i64(last),
-            TxnRecords::None | TxnRecords::Unknown => out.i64(part.0).i64(-1).i64(-1),
+            TxnRecordRange::Between { first, last } => out.i64(part.0).i64(first).i64(last),
+            TxnRecordRange::None | TxnRecordRange::Unknown => out.i64(part.0).i64(-1).i64(-1),
         };
     }
     match txn.stage {
-        LostStage::Restored => out.u8(0),
-        LostStage::Aborted(AbortedBy::Timeout) => out.u8(1),
-        LostStage::Aborted(AbortedBy::Operator) => out.u8(4),
-        LostStage::Lost { commit_wall_ms } => out.u8(2).i64(commit_wall_ms),
-        LostStage::Replayed { commit_wall_ms, replayed_wall_ms } => out.u8(3).i64(commit_wall_ms).i64(replayed_wall_ms),
+        LostCommitStage::Restored => out.u8(0),
+        LostCommitStage::Aborted(AbortedBy::Timeout) => out.u8(1),
+        LostCommitStage::Aborted(AbortedBy::Operator) => out.u8(4),
+        LostCommitStage::Lost { commit_wall_ms } => out.u8(2).i64(commit_wall_ms),
+        LostCommitStage::Replayed { commit_wall_ms, replayed_wall_ms } => {
+            out.u8(3).i64(commit_wall_ms).i64(replayed_wall_ms)
+        }
     };
     // This list comes last because release 0.3.0 stops reading after the stage.
     if !txn.offsets.is_empty() {
@@ -417,14 +423,14 @@ pub(super) fn owed(number: u64, body: &[u8]) -> Option<Owed> {
         let part = PartitionId(from.i64()?);
         let first = from.i64()?;
         let last = from.i64()?;
-        parts.push((part, if first < 0 { TxnRecords::Unknown } else { TxnRecords::Between { first, last } }));
+        parts.push((part, if first < 0 { TxnRecordRange::Unknown } else { TxnRecordRange::Between { first, last } }));
     }
     let stage = match from.u8()? {
-        0 => LostStage::Restored,
-        1 => LostStage::Aborted(AbortedBy::Timeout),
-        2 => LostStage::Lost { commit_wall_ms: from.i64()? },
-        3 => LostStage::Replayed { commit_wall_ms: from.i64()?, replayed_wall_ms: from.i64()? },
-        4 => LostStage::Aborted(AbortedBy::Operator),
+        0 => LostCommitStage::Restored,
+        1 => LostCommitStage::Aborted(AbortedBy::Timeout),
+        2 => LostCommitStage::Lost { commit_wall_ms: from.i64()? },
+        3 => LostCommitStage::Replayed { commit_wall_ms: from.i64()?, replayed_wall_ms: from.i64()? },
+        4 => LostCommitStage::Aborted(AbortedBy::Operator),
         _ => return None,
     };
     let mut offsets = Vec::new();

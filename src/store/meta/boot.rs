@@ -18,7 +18,7 @@ use super::redo::KnownRows;
 use super::{Erasure, MetaDb, RowFormat, WalFile, access, copied, schema, sql_error, truncate_wal};
 use crate::StoreError;
 use crate::cache::{Eviction, drop_cache, fill_cache, reads_same};
-use crate::disk::{Disk, ExcludedOutsiders};
+use crate::disk::{DeniedFileUsers, Disk};
 use crate::log::dirs_with_records;
 use crate::names::{LOCK, META, META_WAL, NEW_META, UNUSED};
 use crate::this_boot::BootNotes;
@@ -89,7 +89,7 @@ impl MetaDb {
             true => create(&**disk, root, fresh_cluster_id, wall_ms)?,
             false => reopen(disk, root, fresh_cluster_id, wall_ms)?,
         };
-        access::make_private(&**disk, &[META, META_WAL, LOCK], ExcludedOutsiders::Others);
+        access::make_private(&**disk, &[META, META_WAL, LOCK], DeniedFileUsers::Others);
         db.execute_batch("PRAGMA synchronous = FULL;").map_err(|e| sql_error("configure", &e))?;
         copied::checkpoint_birth(&db, &**disk)?;
         let wal_file = disk.open(Path::new(META_WAL)).map_err(|e| StoreError::from_write("open meta.db-wal", &e))?;

@@ -15,7 +15,7 @@ use std::path::Path;
 use rusqlite::{Connection, OptionalExtension, params};
 use rustix::io::Errno;
 
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 
 use super::boot::open_existing;
 use super::checksum::Checksum;
@@ -143,7 +143,7 @@ pub(super) fn mark_copy(
         "the data directory is a copy, which may lack what the broker acknowledged later, so it is treated as restored. When \
          you move a directory, run `oncelog verify --accept-copy --final` before its first start, and nobody is fenced"
     );
-    restored::put_note(disk, &LossNote::unknown(wall_ms))?;
+    restored::put_note(disk, &RestoreLossNote::unknown(wall_ms))?;
     restored::mark(disk)
 }
 

@@ -20,7 +20,7 @@ use super::{MetaDb, restart_wal, sql_error};
 use crate::StoreError;
 use crate::disk::Disk;
 use crate::journal::{JournaledRows, StoredJournal};
-use crate::this_boot::ThisBoot;
+use crate::this_boot::BootNotesFile;
 
 #[derive(Clone, Copy)]
 struct JournalRow {
@@ -204,7 +204,7 @@ impl JournaledRows for MetaDb {
         self.wal.sync()
     }
 
-    fn count_commits_in(&mut self, this_boot: &Arc<ThisBoot>) -> Result<(), StoreError> {
+    fn count_commits_in(&mut self, this_boot: &Arc<BootNotesFile>) -> Result<(), StoreError> {
         self.this_boot = Arc::clone(this_boot);
         this_boot.record_commits(self.checksum.commits)
     }

@@ -31,7 +31,7 @@ use failure::write_error;
 pub use inspect::{InspectedMeta, inspect};
 use journal::{BesideJournal, change_tables};
 pub use redo::{CatalogChange, catalog_change, changes_rules, deletes_topic};
-pub use replica::{ClientRules, LeaderStartup, MetaReplica, encode_commit};
+pub use replica::{FollowerAccessRules, LeaderStartup, MetaReplica, encode_commit};
 pub use schema::RowFormat;
 
 use std::io::IoSlice;
@@ -43,9 +43,9 @@ use rusqlite::Connection;
 
 use oncelog_engine::coordinator::rows::{ChangedRows, RowKey};
 
-use super::disk::{Disk, ExcludedOutsiders, File, write_and_sync};
+use super::disk::{DeniedFileUsers, Disk, File, write_and_sync};
 use super::space::{DiskSpace, SpaceLevel};
-use super::this_boot::ThisBoot;
+use super::this_boot::BootNotesFile;
 use crate::StoreError;
 
 /// A write-ahead log of this length is checkpointed even under load. All requests wait a few milliseconds for a
@@ -140,7 +140,7 @@ pub struct MetaDb {
     /// The stored row, which does not count the recent commits.
     checksum: Checksum,
     known: redo::KnownRows,
-    this_boot: Arc<ThisBoot>,
+    this_boot: Arc<BootNotesFile>,
 }
 
 /// SQLite overwrites a row that it deletes, but copies stay in the write-ahead log and in the slots of `recent`.
@@ -255,7 +255,7 @@ fn prepare_unjournaled(
     let has_secret = has(|key| matches!(key, RowKey::Credential(..) | RowKey::SaltSecret));
     // The salt secret comes with the first credential, whose reader could guess its password offline.
     if has(|key| matches!(key, RowKey::SaltSecret)) {
-        access::make_private(disk, &[crate::names::META, crate::names::META_WAL], ExcludedOutsiders::OthersAndGroup);
+        access::make_private(disk, &[crate::names::META, crate::names::META_WAL], DeniedFileUsers::OthersAndGroup);
     }
     for (is_needed, tables) in [
         (has_secret || has(|key| matches!(key, RowKey::Acl(_))), access::TABLES),
@@ -463,17 +463,17 @@ fn may_use_reserve(rows: &ChangedRows) -> bool {
 }
 
 /// Returns true while a backup is copying `meta.db`, which must not be checkpointed then.
-pub type IsPinned = Box<dyn Fn() -> bool + Send>;
+pub type IsPinnedByBackup = Box<dyn Fn() -> bool + Send>;
 
 /// A store that retries a commit on a full disk, first by reusing the write-ahead log and then with the reserve.
 pub struct StoreWithReserve {
     store: Box<dyn CoordinatorStore>,
     space: Arc<DiskSpace>,
-    is_pinned: IsPinned,
+    is_pinned: IsPinnedByBackup,
 }
 
 impl StoreWithReserve {
-    pub fn new(store: Box<dyn CoordinatorStore>, space: Arc<DiskSpace>, is_pinned: IsPinned) -> Self {
+    pub fn new(store: Box<dyn CoordinatorStore>, space: Arc<DiskSpace>, is_pinned: IsPinnedByBackup) -> Self {
         Self { store, space, is_pinned }
     }
 }

@@ -41,7 +41,7 @@ pub struct LeaderStartup {
 
 /// What a follower needs in order to greet clients and log them in.
 #[derive(Debug, Default)]
-pub struct ClientRules {
+pub struct FollowerAccessRules {
     pub access: Arc<AccessRules>,
     /// That of the last leader.
     pub incarnation: i32,
@@ -176,9 +176,9 @@ impl MetaReplica {
         Tables { db: &self.db }.load()
     }
 
-    pub fn client_rules(&self) -> Result<ClientRules, StoreError> {
+    pub fn client_rules(&self) -> Result<FollowerAccessRules, StoreError> {
         let mut rows = Tables { db: &self.db }.load_rules().map_err(broken)?;
-        Ok(ClientRules { access: Arc::new(rows.take_access()), incarnation: self.leaders_incarnation()? })
+        Ok(FollowerAccessRules { access: Arc::new(rows.take_access()), incarnation: self.leaders_incarnation()? })
     }
 
     /// Reads only the topics and their partitions, and the incarnations that a take-over would have.

@@ -17,7 +17,8 @@ use oncelog_engine::fields::RowWriter;
 use oncelog_engine::group::{ClassicGroup, GroupRow};
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
 use oncelog_engine::txn::{
-    ConsumerOffset, EarlierCommit, LaterCommit, OngoingTxn, OvertakenOffset, StagedOffset, TxnMetadata, TxnState,
+    ConsumerOffset, EarlierPlainCommit, LaterPlainCommit, OngoingTxn, OvertakenOffset, StagedOffset, TxnMetadata,
+    TxnState,
 };
 use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, SortedMap, SortedSet, TopicId, TransactionalId};
 
@@ -584,8 +585,8 @@ fn overtaking_commits_follow_the_fields_that_earlier_releases_read() {
         out.finish().split_off(1)
     };
     let plain = StagedOffset::new(5, position(10, "sent"));
-    let earlier = Some(EarlierCommit { order: 4, from: 2 });
-    let later = Some(LaterCommit { order: 6, generation: 3, position: position(12, "plain") });
+    let earlier = Some(EarlierPlainCommit { order: 4, from: 2 });
+    let later = Some(LaterPlainCommit { order: 6, generation: 3, position: position(12, "plain") });
     for (earlier, later) in [(earlier, None), (None, later.clone()), (earlier, later)] {
         let staged = StagedOffset { overtaken: Some(Box::new(OvertakenOffset { earlier, later })), ..plain.clone() };
         assert!(bytes(&staged).starts_with(&bytes(&plain)));
@@ -606,13 +607,13 @@ fn a_clients_user_follows_the_fields_that_earlier_releases_read() {
 #[test]
 fn history_rows_round_trip_and_start_with_the_bytes_of_an_empty_pending_markers_row() {
     use oncelog_engine::coordinator::history::HistoryRow;
-    use oncelog_engine::history::WaitingRow;
+    use oncelog_engine::history::UnwrittenHistoryRow;
     let bytes = |put: &dyn Fn(&mut RowWriter)| {
         let mut out = RowWriter::versioned(0);
         put(&mut out);
         out.finish().split_off(1)
     };
-    let waiting = WaitingRow { order: 41, incarnation: 3, wall_ms: 0, json: (*b"{}").into() };
+    let waiting = UnwrittenHistoryRow { order: 41, incarnation: 3, wall_ms: 0, json: (*b"{}").into() };
     let decision = PendingMarkers {
         id: "__transactions".into(),
         number: 0,
@@ -914,13 +915,13 @@ fn large_commits_do_not_make_the_write_ahead_log_long() {
 
 #[test]
 fn unfinished_transactions_share_the_table_of_decisions() {
-    use oncelog_engine::txn::lost::{AbortedBy, AbortedOffset, LostStage, TxnRecords, UnfinishedTxn};
-    let replayed = LostStage::Replayed { commit_wall_ms: 8, replayed_wall_ms: 9 };
+    use oncelog_engine::txn::lost::{AbortedBy, AbortedOffset, LostCommitStage, TxnRecordRange, UnfinishedTxn};
+    let replayed = LostCommitStage::Replayed { commit_wall_ms: 8, replayed_wall_ms: 9 };
     for stage in [
-        LostStage::Restored,
-        LostStage::Aborted(AbortedBy::Timeout),
-        LostStage::Aborted(AbortedBy::Operator),
-        LostStage::Lost { commit_wall_ms: 8 },
+        LostCommitStage::Restored,
+        LostCommitStage::Aborted(AbortedBy::Timeout),
+        LostCommitStage::Aborted(AbortedBy::Operator),
+        LostCommitStage::Lost { commit_wall_ms: 8 },
         replayed,
     ] {
         let txn = UnfinishedTxn {
@@ -931,8 +932,8 @@ fn unfinished_transactions_share_the_table_of_decisions() {
             has_offsets: true,
             offsets: Vec::new(),
             parts: vec![
-                (PartitionId(1), TxnRecords::Between { first: 0, last: 4 }),
-                (PartitionId(2), TxnRecords::Unknown),
+                (PartitionId(1), TxnRecordRange::Between { first: 0, last: 4 }),
+                (PartitionId(2), TxnRecordRange::Unknown),
             ],
             stage,
         };

@@ -35,7 +35,7 @@ fn gently(disk: &dyn Disk, change: impl FnOnce() -> io::Result<()>) -> io::Resul
 }
 
 /// Takes a step, and returns the sizes of the files that are held.
-fn step(disk: &dyn Disk, now_ms: i64) -> (NextStep, Vec<u64>) {
+fn step(disk: &dyn Disk, now_ms: i64) -> (NextReclaimStep, Vec<u64>) {
     let reclaimer = disk.reclaimer().unwrap();
     let next = reclaimer.step(disk, now_ms, false).unwrap();
     let sizes: Vec<u64> = reclaimer.0.lock().files.iter().map(|removed| removed.file.size().unwrap()).collect();
@@ -54,7 +54,7 @@ fn a_power_cut_at_any_step_brings_back_no_shortened_segment() {
             let replace = || gently(&disk, || disk.rename(Path::new(NEW), Path::new(SEGMENT)));
             if (if is_replaced { replace() } else { remove(&disk) }).is_ok() {
                 let mut steps = std::iter::from_fn(|| disk.reclaimer()?.step(&disk, 0, false).ok());
-                has_ended |= steps.any(|next| next == NextStep::WhenWoken);
+                has_ended |= steps.any(|next| next == NextReclaimStep::WhenWoken);
             }
             for cut in (0..20).map(PowerCut::Seed).chain([PowerCut::LoseAll, PowerCut::LoseNothing]) {
                 match disk.crash(cut).content(Path::new(SEGMENT)) {
@@ -75,18 +75,21 @@ fn a_segment_is_shortened_only_without_readers_and_other_links() {
     let reader = OsDisk::read_only(dir.path()).unwrap().open(Path::new(SEGMENT)).unwrap();
     remove(&disk).unwrap();
     assert!(!disk.exists(Path::new(SEGMENT)).unwrap());
-    assert_eq!(step(&disk, 0), (NextStep::AfterPause, whole.clone()));
+    assert_eq!(step(&disk, 0), (NextReclaimStep::AfterPause, whole.clone()));
     drop(reader);
-    assert_eq!(step(&disk, 0), (NextStep::AfterPause, vec![8 << 20]));
-    assert_eq!(step(&disk, HURRY_MS), (NextStep::AtOnce, vec![4 << 20]));
-    assert_eq!([step(&disk, 0), step(&disk, 0)], [(NextStep::AfterPause, vec![]), (NextStep::WhenWoken, vec![])]);
+    assert_eq!(step(&disk, 0), (NextReclaimStep::AfterPause, vec![8 << 20]));
+    assert_eq!(step(&disk, HURRY_MS), (NextReclaimStep::AtOnce, vec![4 << 20]));
+    assert_eq!(
+        [step(&disk, 0), step(&disk, 0)],
+        [(NextReclaimStep::AfterPause, vec![]), (NextReclaimStep::WhenWoken, vec![])]
+    );
 
     let dir = tempfile::tempdir().unwrap();
     let disk = OsDisk::new(dir.path()).unwrap();
     fill(&disk);
     disk.link(Path::new(SEGMENT), &disk, Path::new("backup")).unwrap();
     remove(&disk).unwrap();
-    assert_eq!(step(&disk, 0), (NextStep::AfterPause, vec![]));
+    assert_eq!(step(&disk, 0), (NextReclaimStep::AfterPause, vec![]));
     assert_eq!(vec![disk.size(Path::new("backup")).unwrap()], whole);
 }
 
@@ -101,7 +104,7 @@ fn short_space_or_a_long_wait_frees_at_once_and_a_failed_flush_is_reported() {
     fill(&disk);
     remove(&disk).unwrap();
     disk.set_capacity(SHORT_BYTES);
-    assert_eq!(step(&disk, 0), (NextStep::AtOnce, vec![]));
+    assert_eq!(step(&disk, 0), (NextReclaimStep::AtOnce, vec![]));
 
     let disk = small_disk();
     fill(&disk);
@@ -139,6 +142,6 @@ fn chunks_that_are_removed_together_wake_once_and_wait_from_then_on() {
         held.hand_over();
     }
     assert_eq!(wakes.try_iter().count(), 1);
-    assert_eq!(step(&disk, 0), (NextStep::AfterPause, vec![2_048, 2_048]));
-    assert_eq!(step(&disk, HURRY_MS), (NextStep::AtOnce, vec![2_048]));
+    assert_eq!(step(&disk, 0), (NextReclaimStep::AfterPause, vec![2_048, 2_048]));
+    assert_eq!(step(&disk, HURRY_MS), (NextReclaimStep::AtOnce, vec![2_048]));
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use oncelog_config::CERTS_DIR;
 use oncelog_engine::SortedSet;
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 use oncelog_engine::log::segments::is_deleted_dir;
 use oncelog_store::disk::Disk;
 use oncelog_store::log::is_partition;
@@ -90,7 +90,7 @@ impl OldFiles {
 
     /// Marks the restore as unfinished, and removes the files. The note on their ends is stored before that, so that a repeated
     /// restore still knows those.
-    pub(super) fn remove(self, to: &OsDisk, data_dir: &Path, note: Option<&LossNote>) -> Result<(), String> {
+    pub(super) fn remove(self, to: &OsDisk, data_dir: &Path, note: Option<&RestoreLossNote>) -> Result<(), String> {
         let label = data_dir.display();
         let failed = |error: io::Error| format!("{label}: {error}");
         to.create(Path::new(RESTORE_UNFINISHED)).and_then(|_| to.sync_dir(Path::new(""))).map_err(failed)?;

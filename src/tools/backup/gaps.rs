@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use oncelog_clock::Clock;
-use oncelog_engine::log::loss::{EndCertainty, LossNote, RestoreGapSize};
+use oncelog_engine::log::loss::{EndCertainty, RestoreGapSize, RestoreLossNote};
 
 use super::lost_ends::topics_in;
 
@@ -33,9 +33,9 @@ impl GapOptions {
     }
 
     /// Returns the note of a restore that can see nothing of what it has lost.
-    pub fn note(&self) -> LossNote {
+    pub fn note(&self) -> RestoreLossNote {
         let changelogs = self.changelog.iter().cloned().collect();
-        LossNote { size: self.size(), changelogs, ..LossNote::unknown(Clock::system().now().wall_ms) }
+        RestoreLossNote { size: self.size(), changelogs, ..RestoreLossNote::unknown(Clock::system().now().wall_ms) }
     }
 }
 

@@ -9,8 +9,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin};
-use oncelog_admin_api::{BackupLease, BackupStart, BackupStep};
+use oncelog_admin_api::client::{AdminEndpoint, AdminError, AdminRequest, RESPONSE_TIMEOUT, call_admin};
+use oncelog_admin_api::{BackupLease, BackupSnapshot, BackupStep};
 
 const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the broker may take to find a consistent point in time.
@@ -21,7 +21,7 @@ const END_TIMEOUT: Duration = Duration::from_secs(60);
 /// How to reach the broker's admin port.
 #[derive(Clone)]
 pub struct AdminAccess {
-    pub port: AdminPort,
+    pub port: AdminEndpoint,
     /// The name of the operator, which is sent with each request.
     pub operator: String,
 }
@@ -37,8 +37,8 @@ pub(super) struct Lease {
 
 impl Lease {
     /// Asks the broker to begin a backup. A signal sets `interrupted` to cancel it.
-    pub(super) fn begin(admin: &AdminAccess, interrupted: Arc<AtomicBool>) -> Result<(Self, BackupStart), String> {
-        let begun: BackupStart = send_step(admin, BackupStep::Begin, BEGIN_TIMEOUT)?;
+    pub(super) fn begin(admin: &AdminAccess, interrupted: Arc<AtomicBool>) -> Result<(Self, BackupSnapshot), String> {
+        let begun: BackupSnapshot = send_step(admin, BackupStep::Begin, BEGIN_TIMEOUT)?;
         let backup = begun.backup;
         let failure = Arc::new(Mutex::new(None));
         let (end, ended) = channel::<()>();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use oncelog_clock::Clock;
 use oncelog_engine::catalog::Topic;
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_store::disk::Disk;
 use oncelog_store::log::{is_partition, last_write};
@@ -18,7 +18,7 @@ use crate::verify::{Checker, Overlay, inspect_meta, read_all};
 
 /// Adds the ends in `data_dir` to the note. The directory may be damaged in any way, so what cannot be read is left to the
 /// estimate.
-pub(super) fn add_lost_ends(note: &mut LossNote, backup: &Path, data_dir: &Path) {
+pub(super) fn add_lost_ends(note: &mut RestoreLossNote, backup: &Path, data_dir: &Path) {
     let Ok(disk) = OsDisk::read_only(data_dir) else { return };
     let disk: Arc<dyn Disk> = Arc::new(Overlay::new(disk));
     let earlier = restored::notes(&*disk).unwrap_or_default();
@@ -59,7 +59,7 @@ pub(super) fn add_lost_ends(note: &mut LossNote, backup: &Path, data_dir: &Path)
 }
 
 /// A directory that was restored from an earlier backup can end before this one, and shows nothing of what came after it.
-fn reaches_ends_of(backup: &Path, note: &LossNote) -> bool {
+fn reaches_ends_of(backup: &Path, note: &RestoreLossNote) -> bool {
     let Ok(disk) = OsDisk::read_only(backup) else { return false };
     let disk: Arc<dyn Disk> = Arc::new(disk);
     let Ok(names) = disk.list(Path::new("")) else { return false };

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use oncelog_engine::log::loss::{EndCertainty, LossNote};
+use oncelog_engine::log::loss::{EndCertainty, RestoreLossNote};
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::names::{CACHE, META};
 use oncelog_store::os_disk::OsDisk;
@@ -42,7 +42,7 @@ pub fn mark_restored(gaps: &GapOptions, root: &Path) -> Result<String, String> {
 }
 
 /// Has the next startup on `root` fence all clients, and leave gaps in the offsets.
-pub fn mark(root: &Path, note: &LossNote) -> Result<(), String> {
+pub fn mark(root: &Path, note: &RestoreLossNote) -> Result<(), String> {
     let disk = OsDisk::existing(root).map_err(|error| format!("{}: {error}", root.display()))?;
     let marked = restored::put_note(&disk, note).and_then(|()| restored::mark(&disk));
     marked.map_err(|error| format!("{} cannot be marked as restored: {error}", root.display()))?;

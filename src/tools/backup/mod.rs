@@ -27,14 +27,14 @@ use std::time::Duration;
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 
-use oncelog_admin_api::{BackupLease, BackupStart};
+use oncelog_admin_api::{BackupLease, BackupSnapshot};
 use oncelog_clock::Clock;
 use oncelog_cluster::ExportedBackup;
 use oncelog_engine::SortedSet;
 use oncelog_engine::log::segments::{FileKind, file_name};
 use oncelog_store::disk::Disk;
 use oncelog_store::meta::accept_backup;
-use oncelog_store::names::{InBackup, META, META_WAL, PROVEN_END_SUFFIX, root_file};
+use oncelog_store::names::{BackupTreatment, META, META_WAL, PROVEN_END_SUFFIX, root_file};
 use oncelog_store::os_disk::OsDisk;
 
 use crate::size;
@@ -146,7 +146,7 @@ pub fn create(
 }
 
 /// Returns the path under which this process sees the broker's data directory.
-fn find_data_dir(begun: &BackupStart, data_dir: Option<&Path>) -> Result<PathBuf, String> {
+fn find_data_dir(begun: &BackupSnapshot, data_dir: Option<&Path>) -> Result<PathBuf, String> {
     let reported = PathBuf::from(&begun.data_dir);
     let is_data_dir = |root: &&Path| {
         OsDisk::read_only(root).and_then(|disk| disk.identity()).is_ok_and(|identity| identity == begun.identity)
@@ -166,7 +166,7 @@ fn find_data_dir(begun: &BackupStart, data_dir: Option<&Path>) -> Result<PathBuf
 fn copy_meta(
     root: &Path,
     backup_dir: &BackupDir,
-    begun: &BackupStart,
+    begun: &BackupSnapshot,
     lease: &Lease,
 ) -> Result<Vec<BackupFile>, String> {
     let from = OsDisk::read_only(root).map_err(|error| format!("{}: {error}", root.display()))?;
@@ -189,7 +189,7 @@ fn copy_kept(root: &Path, backup_dir: &BackupDir, lease: &Lease) -> Result<Vec<B
     let failed = |error: io::Error| format!("{}: {error}", root.display());
     let from = OsDisk::read_only(root).map_err(failed)?;
     let names = from.list(Path::new("")).map_err(failed)?;
-    let kept = names.iter().filter(|name| root_file(name) == Some(InBackup::Whole)).map(Path::new);
+    let kept = names.iter().filter(|name| root_file(name) == Some(BackupTreatment::Whole)).map(Path::new);
     kept.map(|name| copy::copy(&from, &backup_dir.disk, name, name, None, &|| lease.check_active())).collect()
 }
 
@@ -211,7 +211,7 @@ fn apply_truncations(held: &BackupLease, disk: &dyn Disk, manifest: &mut Manifes
 }
 
 /// Records where each open log ended. Otherwise damage in its last batches would pass for a write that a crash tore.
-fn record_ends(begun: &BackupStart, held: &BackupLease, disk: &dyn Disk) -> Result<Vec<BackupFile>, String> {
+fn record_ends(begun: &BackupSnapshot, held: &BackupLease, disk: &dyn Disk) -> Result<Vec<BackupFile>, String> {
     let whole = begun.partitions.iter().filter(|files| held.cut.iter().all(|cut| cut.dir != files.dir));
     let mut written = Vec::new();
     for (dir, end) in whole.filter_map(|files| Some((&files.dir, files.end.filter(|end| *end > 0)?))) {

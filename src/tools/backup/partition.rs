@@ -8,13 +8,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog_admin_api::PartitionFiles;
+use oncelog_admin_api::BackupPartition;
 use oncelog_engine::log::epochs::{read_partition_metadata, read_topic_id};
 use oncelog_engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
 use oncelog_engine::{SortedSet, TopicId};
 use oncelog_store::disk::Disk;
-use oncelog_store::log::TxnIndexCopies;
-use oncelog_store::names::{COUNTS_FILE, InBackup, METADATA_FILE, PROVEN_END_SUFFIX, partition_file};
+use oncelog_store::log::TxnIndexTrimmer;
+use oncelog_store::names::{BackupTreatment, COUNTS_FILE, METADATA_FILE, PROVEN_END_SUFFIX, partition_file};
 use oncelog_store::os_disk::OsDisk;
 
 use super::copy::{CancelCheck, copy, read, write};
@@ -44,7 +44,7 @@ pub(super) fn leaves_room(bytes: u64, free_bytes: u64, capacity_bytes: u64) -> b
 
 pub(super) struct PartitionCopy<'a> {
     segments: Segments,
-    files: &'a PartitionFiles,
+    files: &'a BackupPartition,
     from: Arc<OsDisk>,
     to: OsDisk,
     pub(super) copied: Vec<BackupFile>,
@@ -55,7 +55,7 @@ impl<'a> PartitionCopy<'a> {
     pub(super) fn new(
         root: &Path,
         target: &Path,
-        files: &'a PartitionFiles,
+        files: &'a BackupPartition,
         segments: Segments,
     ) -> Result<Self, String> {
         let dir = &files.dir;
@@ -84,7 +84,8 @@ impl<'a> PartitionCopy<'a> {
         }
         // The backup gets its own record of where an open log ends.
         let is_outdated = |name: &str| self.files.end.is_some() && name.ends_with(PROVEN_END_SUFFIX);
-        let whole = names.iter().filter(|name| partition_file(name) == Some(InBackup::Whole) && !is_outdated(name));
+        let whole =
+            names.iter().filter(|name| partition_file(name) == Some(BackupTreatment::Whole) && !is_outdated(name));
         for name in whole.collect::<Vec<_>>() {
             self.copy_small(name)?;
         }
@@ -111,7 +112,7 @@ impl<'a> PartitionCopy<'a> {
 
     fn copy_txn_indexes(&mut self, segments: &SortedSet<i64>) -> Result<(), String> {
         let mut indexes =
-            TxnIndexCopies::of(Arc::clone(&self.from) as _).map_err(|error| format!("{}: {error}", self.files.dir))?;
+            TxnIndexTrimmer::of(Arc::clone(&self.from) as _).map_err(|error| format!("{}: {error}", self.files.dir))?;
         for base in segments {
             let name = file_name(*base, FileKind::TransactionIndex);
             if let Some(list) = read(&*self.from, Path::new(&name))? {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use oncelog_store::os_disk::FileOwner;
 
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::Disk;
 use oncelog_store::log::is_partition;
@@ -82,7 +82,7 @@ pub fn restore(options: &RestoreOptions, data_dir: &Path) -> Result<String, Stri
     let old_data = OldFiles::find(&to, data_dir, backup, &manifest, old)?;
     let mut effects = effect_on_clients(completeness).to_owned();
     let note = (completeness == RestoreCompleteness::MayLackWrites).then(|| {
-        let mut note = LossNote { since_wall_ms: Some(manifest.moment_unix_ms), ..options.gaps.note() };
+        let mut note = RestoreLossNote { since_wall_ms: Some(manifest.moment_unix_ms), ..options.gaps.note() };
         add_lost_ends(&mut note, backup, data_dir);
         effects = format!("{effects}\n{}", effect_on_offsets(note.size, note.certainty()));
         note
@@ -247,7 +247,7 @@ pub fn give_to_owner(data_dir: &Path) -> Result<(), String> {
 }
 
 /// The broker changes the note, and removes it.
-pub(super) fn give_note_to_owner(disk: &OsDisk, note: &LossNote) -> io::Result<()> {
+pub(super) fn give_note_to_owner(disk: &OsDisk, note: &RestoreLossNote) -> io::Result<()> {
     let owner = disk.owner(Path::new(META))?;
     set_owner(disk, Path::new(LOSS_NOTES), owner)?;
     set_owner(disk, &path_of(note), owner)

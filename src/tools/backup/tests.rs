@@ -1,6 +1,6 @@
 use std::io::IoSlice;
 
-use oncelog_admin_api::CutSegment;
+use oncelog_admin_api::TruncatedSegment;
 
 use super::*;
 
@@ -15,7 +15,8 @@ fn the_brokers_truncations_are_repeated_in_the_copy() {
         manifest.files.push(copy::write(&disk, Path::new(&format!("{dir}/{segment}")), b"sound torn").unwrap());
     }
     let whole = manifest.files.clone();
-    let cut_at = |dir: &str, base, bytes| CutSegment { dir: dir.to_owned(), topic_id: String::new(), base, bytes };
+    let cut_at =
+        |dir: &str, base, bytes| TruncatedSegment { dir: dir.to_owned(), topic_id: String::new(), base, bytes };
     // The last file was copied after the truncation, so it is already short enough.
     let held = BackupLease {
         cut: vec![cut_at("t-0", 7, 5), cut_at("t-0", 9, 1), cut_at("gone-0", 7, 1), cut_at("t-1", 7, 10)],

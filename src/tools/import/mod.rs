@@ -38,7 +38,7 @@ use futures_util::future::LocalBoxFuture;
 use listing::Asked;
 use passes::{Copier, Depth};
 use retries::RetryPolicy;
-pub use selection::{ImportSelection, OptionalState};
+pub use selection::{ImportSelection, OptionalImport};
 use source_rows::SourceState;
 use target::Target;
 use verify::Verifier;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use oncelog_client::{ClusterClient, Isolation, OffsetSpec, PartitionName};
 use oncelog_clock::Clock;
-use oncelog_engine::catalog::{BrokerLevels, LogSettings};
+use oncelog_engine::catalog::{BrokerConfigLevels, LogSettings};
 use oncelog_engine::partition::OpenTransaction;
 use oncelog_engine::{Offset, SortedMap, SortedSet};
 use oncelog_store::StoreError;
@@ -50,7 +50,7 @@ pub(super) struct Copier<'a> {
     pub(super) source: ClusterClient,
     pub(super) target: Target,
     pub(super) selection: &'a ImportSelection,
-    levels: BrokerLevels,
+    levels: BrokerConfigLevels,
     pub(super) clock: Clock,
     /// How long passes may fail without progress.
     timeout: Option<Duration>,
@@ -83,7 +83,7 @@ impl<'a> Copier<'a> {
         source: ClusterClient,
         target: Target,
         selection: &'a ImportSelection,
-        levels: BrokerLevels,
+        levels: BrokerConfigLevels,
         clock: Clock,
         timeout: Option<Duration>,
     ) -> Self {

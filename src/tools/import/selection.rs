@@ -11,11 +11,11 @@ pub struct ImportSelection {
     pub excluded: Vec<String>,
     pub groups: Vec<String>,
     pub transactional_ids: Vec<String>,
-    pub without: Vec<OptionalState>,
+    pub without: Vec<OptionalImport>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OptionalState {
+pub enum OptionalImport {
     Acls,
     Quotas,
 }
@@ -46,7 +46,7 @@ impl ImportSelection {
         any_or_all(&self.transactional_ids, name)
     }
 
-    pub(super) fn has(&self, part: OptionalState) -> bool {
+    pub(super) fn has(&self, part: OptionalImport) -> bool {
         !self.without.contains(&part)
     }
 }

@@ -12,8 +12,8 @@ use oncelog_engine::catalog::{AlterOp, Catalog, ConfigAlteration};
 use oncelog_engine::coordinator::offsets::StoredOffset;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::coordinator::rows::{ChangedRows, RowKey, RowValue};
-use oncelog_engine::group::share::WindowRow;
-use oncelog_engine::group::{GroupOverrides, GroupRow, RowState};
+use oncelog_engine::group::share::ShareWindowRow;
+use oncelog_engine::group::{GroupOverrides, GroupRow, StoredGroupState};
 use oncelog_engine::quota::{QuotaEntity, QuotaRates};
 use oncelog_engine::txn::{ConsumerOffset, TxnMetadata, TxnState};
 use oncelog_engine::{GroupId, Offset, SortedMap, SortedSet};
@@ -21,7 +21,7 @@ use oncelog_engine::{GroupId, Offset, SortedMap, SortedSet};
 use super::failure::Failure;
 use super::listing::require_coordinators;
 use super::queues;
-use super::selection::{ImportSelection, OptionalState};
+use super::selection::{ImportSelection, OptionalImport};
 
 const SHARE: &str = "share";
 /// The states of a group without members. A broker that is too old to report one gives the empty text.
@@ -82,11 +82,11 @@ impl SourceState {
                 .left_out
                 .push("transactional ids, because the source cannot list them: no zombie is fenced".to_owned()),
         }
-        match selection.has(OptionalState::Acls) {
+        match selection.has(OptionalImport::Acls) {
             true => state.read_acls(source).await?,
             false => state.left_out.push("ACLs, as --without says".to_owned()),
         }
-        match selection.has(OptionalState::Quotas) {
+        match selection.has(OptionalImport::Quotas) {
             true => state.read_quotas(source).await?,
             false => state.left_out.push("quotas, as --without says".to_owned()),
         }
@@ -240,7 +240,7 @@ impl Group {
         for (name, position) in &self.positions {
             let Some(part) = catalog.part_id(&name.topic, name.index) else { continue };
             let (key, value) = if self.protocol_type == SHARE {
-                let window = WindowRow { end: position.offset, at_wall_ms, ..WindowRow::default() };
+                let window = ShareWindowRow { end: position.offset, at_wall_ms, ..ShareWindowRow::default() };
                 (RowKey::Window(id.clone(), part), RowValue::Window(window))
             } else {
                 let offset = StoredOffset {
@@ -257,7 +257,7 @@ impl Group {
         if self.protocol_type != SHARE && !self.positions.is_empty() {
             // A streams group is stored as an empty classic one, which its first member converts with its topology.
             let protocol_type = Some(self.protocol_type.replace("streams", "consumer")).filter(|it| !it.is_empty());
-            let state = RowState::Empty { since_ms: at_wall_ms };
+            let state = StoredGroupState::Empty { since_ms: at_wall_ms };
             let row = GroupRow { generation: 0, protocol_type: protocol_type.map(Arc::from), state };
             rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(row.encode())));
         }

@@ -1,7 +1,7 @@
 //! The source's topics, and the configs that make them behave the same here.
 
 use oncelog_client::{ClusterClient, Isolation, OffsetSpec, PartitionName, SettingOrigin, TopicSetting};
-use oncelog_engine::catalog::{BrokerLevels, TopicSettings};
+use oncelog_engine::catalog::{BrokerConfigLevels, TopicSettings};
 use oncelog_engine::fetch;
 
 use super::failure::Failure;
@@ -13,7 +13,7 @@ pub(super) async fn preflight(
     source: &mut ClusterClient,
     topics: &Selected,
     selection: &ImportSelection,
-    levels: &BrokerLevels,
+    levels: &BrokerConfigLevels,
 ) -> Result<(), Failure> {
     let unmatched = selection.topics.iter().find(|pattern| !topics.keys().any(|name| matches(pattern, name)));
     if unmatched.is_some() || topics.is_empty() {
@@ -40,7 +40,7 @@ pub(super) fn may_not_read(topic: &str) -> impl FnOnce(oncelog_client::ClientErr
 pub(super) async fn settings(
     source: &mut ClusterClient,
     topic: &str,
-    levels: &BrokerLevels,
+    levels: &BrokerConfigLevels,
 ) -> Result<(TopicSettings, Vec<String>), Failure> {
     let described =
         source.settings(topic).await.map_err(Failure::needing(format!("DescribeConfigs on the topic {topic}")))?;
@@ -58,7 +58,7 @@ pub(super) fn hides_aborted(settings: &TopicSettings) -> bool {
 
 /// A default of the source becomes the topic's own config if ours differs. Otherwise the first check of retention could
 /// delete what the source keeps for ever.
-pub(super) fn translate(described: &[TopicSetting], levels: &BrokerLevels) -> (TopicSettings, Vec<String>) {
+pub(super) fn translate(described: &[TopicSetting], levels: &BrokerConfigLevels) -> (TopicSettings, Vec<String>) {
     let mut given = Vec::new();
     let mut settings = TopicSettings::default();
     let mut refused = Vec::new();

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use oncelog_client::{ClusterClient, Isolation, OffsetSpec, PartitionName};
 use oncelog_clock::Clock;
-use oncelog_engine::catalog::BrokerLevels;
+use oncelog_engine::catalog::BrokerConfigLevels;
 use oncelog_engine::{Offset, SortedMap};
 use oncelog_store::StoreError;
 use oncelog_store::dir_lock::{self, DirLock};
@@ -32,7 +32,7 @@ const READ_BYTES: usize = 8 << 20;
 pub(super) struct Verifier<'a> {
     pub(super) source: ClusterClient,
     pub(super) selection: &'a ImportSelection,
-    pub(super) levels: BrokerLevels,
+    pub(super) levels: BrokerConfigLevels,
     pub(super) clock: Clock,
     pub(super) timeout: Duration,
 }

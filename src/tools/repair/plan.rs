@@ -11,7 +11,7 @@ use oncelog_engine::{Offset, PartitionId, SortedMap, SortedSet};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, read_file};
 use oncelog_store::journal::needed_lengths;
-use oncelog_store::log::repair::{self, LogPlan, LogState, LossPolicy};
+use oncelog_store::log::repair::{self, LogRepairPlan, LossPolicy, RepairInputs};
 use oncelog_store::log::{DirOwner, FileFinding, FindingKind, dir_owner, stored_dir};
 use oncelog_store::meta::InspectedMeta;
 use oncelog_store::names::REPAIR_UNFINISHED;
@@ -38,9 +38,9 @@ pub(super) struct DamagedLog<'a> {
     pub(super) dir: PathBuf,
     /// The same log's directory in the backup.
     pub(super) backup_dir: Option<PathBuf>,
-    pub(super) state: LogState<'a>,
+    pub(super) state: RepairInputs<'a>,
     pub(super) damage: Vec<FileFinding>,
-    pub(super) plan: LogPlan,
+    pub(super) plan: LogRepairPlan,
 }
 
 impl<'a> Plan<'a> {
@@ -66,7 +66,8 @@ impl<'a> Plan<'a> {
             let is_begun = plan.interrupted.contains(&part.dir) || plan.short.contains_key(&part.dir);
             match part.row {
                 Some(row) if is_begun || !damage.is_empty() => {
-                    let state = LogState::of(&found.rows, (part.id, row), &part.dir, checker.facts(part, row), &chosen);
+                    let state =
+                        RepairInputs::of(&found.rows, (part.id, row), &part.dir, checker.facts(part, row), &chosen);
                     let log = plan.log(view, part, row, state, damage)?;
                     plan.logs.push(log);
                 }
@@ -82,7 +83,7 @@ impl<'a> Plan<'a> {
         view: &Arc<dyn Disk>,
         part: &StoredPartition<'_>,
         row: &PartitionRow,
-        state: LogState<'a>,
+        state: RepairInputs<'a>,
         damage: Vec<FileFinding>,
     ) -> Result<DamagedLog<'a>, StoreError> {
         let in_backup = |backup: &Arc<dyn Disk>| {
@@ -92,9 +93,9 @@ impl<'a> Plan<'a> {
         let backup_dir = self.backup.map(in_backup).transpose()?.flatten();
         let plan = match (dir_owner(&**view, &part.dir)?, &part.replayed.damage) {
             (DirOwner::Topic(topic), _) if !is_nearly(topic, row.topic) => {
-                LogPlan::refused("its files are those of another topic: move them away".to_owned())
+                LogRepairPlan::refused("its files are those of another topic: move them away".to_owned())
             }
-            (_, Some(why)) => LogPlan::refused(format!("the journal cannot be replayed into it: {why}")),
+            (_, Some(why)) => LogRepairPlan::refused(format!("the journal cannot be replayed into it: {why}")),
             (_, None) => repair::plan(view, &part.dir, &state, self.backup.zip(backup_dir.as_deref()))?,
         };
         Ok(DamagedLog { id: part.id, row: *row, dir: part.dir.clone(), backup_dir, state, damage, plan })

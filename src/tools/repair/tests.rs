@@ -11,7 +11,7 @@ use oncelog_runtime::harness::requests::ReadBatch;
 use oncelog_runtime::harness::store::FakeDb;
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_store::journal::{JournaledRows, StoredJournal};
-use oncelog_store::log::repair::MendKind;
+use oncelog_store::log::repair::RepairKind;
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 use oncelog_store::meta::{BootFacts, CacheTrust, DirContents};
 use oncelog_store::names::{EPOCHS_FILE, REPAIR_UNFINISHED, THIS_BOOT, partition_file};
@@ -226,7 +226,7 @@ impl Data {
         let mends = || plan.logs.iter().flat_map(|log| &log.plan.mends);
         let mut repaired = Repaired {
             text: report::plan(&plan),
-            lost: mends().filter(|it| matches!(it.kind, MendKind::Lost(_))).map(|it| it.offsets.clone()).collect(),
+            lost: mends().filter(|it| matches!(it.kind, RepairKind::Lost(_))).map(|it| it.offsets.clone()).collect(),
             unknown: plan.logs.iter().flat_map(|log| &log.plan.unknown).map(|it| it.offset).collect(),
             is_done: report::verdict(&plan, Path::new("data"), options).is_ok(),
         };
@@ -389,12 +389,12 @@ fn wider_damage_changes_no_outcome_and_reuses_no_offset() {
     assert!(markers > 10 && asked > 0, "{markers} markers were written, and {asked} outcomes unknown");
 }
 
-fn record(value: &str) -> samples::SampleRecord {
-    samples::SampleRecord { value: Some(value.into()), ..samples::SampleRecord::default() }
+fn record(value: &str) -> samples::TestRecord {
+    samples::TestRecord { value: Some(value.into()), ..samples::TestRecord::default() }
 }
 
 /// A single segment with batches of these numbers of records. The broker restarts after the fourth batch.
-fn one_segment(end: End, counts: &[usize], record: &samples::SampleRecord) -> Data {
+fn one_segment(end: End, counts: &[usize], record: &samples::TestRecord) -> Data {
     let journal_bytes = if end == End::KilledWithoutJournal { 0 } else { 1 << 20 };
     let mut harness =
         Harness::new(HarnessOptions { segment_bytes: 1 << 20, journal_bytes, ..HarnessOptions::default() });
@@ -434,7 +434,7 @@ fn a_flipped_bit_before_sound_zeros_does_not_cost_the_last_batch() {
 #[test]
 fn the_header_before_zeros_confirms_only_the_true_base_offset() {
     for end in [End::Stopped, End::KilledWithoutJournal] {
-        let with_header = samples::SampleRecord { headers: vec![("k", Some("v\u{1}"))], ..record("v") };
+        let with_header = samples::TestRecord { headers: vec![("k", Some("v\u{1}"))], ..record("v") };
         let sound = one_segment(end, &[1, 1, 1, 1, 257, 3], &with_header);
         let (truth, batches) = (sound.served(), sound.batches());
         let (path, last, _) = &batches[5];

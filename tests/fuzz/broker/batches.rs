@@ -1,10 +1,10 @@
 //! Record batches: checking, decompression, recompression, and what the console and traces read of them.
 
-use oncelog_engine::batch::check::{self, BatchRules, KeyRule, TimestampType};
+use oncelog_engine::batch::check::{self, BatchRules, KeyRequirement, TimestampType};
 use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::headers::{HeaderSearch, header_values};
 use oncelog_engine::batch::recompress::{CompressionType, RecompressedBatch, recompress};
-use oncelog_engine::batch::samples::SampleRecord;
+use oncelog_engine::batch::samples::TestRecord;
 use oncelog_engine::batch::{BatchHeader, CodecBudget, HEADER_BYTES, marker, samples};
 
 use super::{Choices, Seeds};
@@ -31,7 +31,7 @@ fn is_accepted(input: &[u8]) -> bool {
     let rules = BatchRules {
         max_message_bytes: 1 << 20,
         segment_bytes: 1 << 20,
-        keys: choices.pick(&[KeyRule::Optional, KeyRule::Needed]),
+        keys: choices.pick(&[KeyRequirement::Optional, KeyRequirement::Needed]),
         timestamp_type: TimestampType::CreateTime,
         before_max_ms: i64::MAX,
         after_max_ms: choices.pick(&[i64::MAX, 1000]),
@@ -52,7 +52,7 @@ fn is_accepted(input: &[u8]) -> bool {
     let shown = shown.expect("an accepted batch cannot be read");
     assert!(shown.iter().map(|record| record.offset).eq(0..i64::from(header.count)));
     assert_eq!(header.max_timestamp, shown.iter().map(|record| record.timestamp).fold(-1, i64::max));
-    assert!(rules.keys == KeyRule::Optional || shown.iter().all(|record| record.fields[0].is_some()));
+    assert!(rules.keys == KeyRequirement::Optional || shown.iter().all(|record| record.fields[0].is_some()));
     batch.truncate(header.size().unwrap());
     check::fix_max_timestamp(&mut batch, &header);
     let Ok(RecompressedBatch::Batch(repacked)) = recompress(&batch, packing, 1 << 20, REACH) else {
@@ -94,7 +94,7 @@ fn sealed(mut header: BatchHeader, codec: i16, payload: &[u8]) -> Vec<u8> {
 }
 
 pub(crate) fn payload(count: i32) -> Vec<u8> {
-    let entry = |delta_ms| SampleRecord {
+    let entry = |delta_ms| TestRecord {
         delta_ms,
         key: (delta_ms != 1).then(|| b"key".to_vec()),
         value: (delta_ms != 2).then(|| vec![b'v'; 20]),

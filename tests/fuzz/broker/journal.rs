@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
-use oncelog_engine::batch::{AssignedBatch, BatchHeader};
+use oncelog_engine::batch::{BatchHeader, BatchWithOffsets};
 use oncelog_engine::coordinator::rows::{ChangedRows, PartitionRow, RowKey, RowValue};
 use oncelog_engine::{PartitionId, TopicId};
 use oncelog_store::StoreError;
@@ -55,7 +55,7 @@ static CRASHED: LazyLock<Crashed> = LazyLock::new(|| {
         let batch = batch(kind, log.next_offset());
         log.append(std::slice::from_ref(&batch), 0).unwrap();
         let header = BatchHeader::read(&batch).unwrap();
-        let batch = AssignedBatch::new(batch.into(), header.base_offset, header.leader_epoch);
+        let batch = BatchWithOffsets::new(batch.into(), header.base_offset, header.leader_epoch);
         journal.add_batches(PART, log.take_unsynced().unwrap(), vec![batch]);
         let frame = journal.next_frame().unwrap();
         frame.write(&mut Vec::new()).unwrap();

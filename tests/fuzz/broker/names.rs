@@ -1,7 +1,7 @@
 //! The subjects of certificates, and the rules that map them to user names.
 
 use oncelog_auth::certificate;
-use oncelog_auth::rules::MappingRules;
+use oncelog_auth::rules::PrincipalRules;
 
 use super::{Choices, Seeds};
 
@@ -55,7 +55,7 @@ fn split(mut name: &str) -> Vec<String> {
 /// The first line of the input is a subject, and the rest are mapping rules.
 fn check_rules(text: &str) {
     let Some((subject, text)) = text.split_once('\n') else { return };
-    let apply = |rules: &str| MappingRules::parse(rules).map(|rules| rules.apply(subject));
+    let apply = |rules: &str| PrincipalRules::parse(rules).map(|rules| rules.apply(subject));
     let Ok(Some(name)) = apply(text) else { return };
     assert!(!name.is_empty());
     if let Ok(longer) = apply(&format!("{text},RULE:.*/other/")) {

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use oncelog_auth::oauth::{self, ExpectedClaims, KeySet};
+use oncelog_auth::oauth::{self, ExpectedClaims, TokenKeySet};
 use oncelog_auth::{plain, scram, sha256};
 use oncelog_engine::access::ScramMechanism::Sha256;
 use ring::hmac;
@@ -18,7 +18,7 @@ const HEADER: &str = r#"{"alg":"EdDSA","kid":"k"}"#;
 const CLAIMS: &str = r#"{"sub":"alice","iss":"us","aud":["kafka"],"exp":2000,"nbf":900}"#;
 
 static KEY: LazyLock<Ed25519KeyPair> = LazyLock::new(|| Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap());
-static KEYS: LazyLock<KeySet> = LazyLock::new(|| KeySet::parse(key_set().as_bytes()).unwrap());
+static KEYS: LazyLock<TokenKeySet> = LazyLock::new(|| TokenKeySet::parse(key_set().as_bytes()).unwrap());
 static TOKEN: LazyLock<String> = LazyLock::new(|| signed(HEADER, CLAIMS));
 
 pub(crate) fn check(input: &[u8]) {
@@ -31,7 +31,7 @@ pub(crate) fn check(input: &[u8]) {
         1 => check_exchange(first, second),
         2 => check_claims(first, second),
         _ => {
-            if KeySet::parse(choices.0).is_ok_and(|keys| user(&keys, &TOKEN).is_some()) {
+            if TokenKeySet::parse(choices.0).is_ok_and(|keys| user(&keys, &TOKEN).is_some()) {
                 assert!(serde_json::from_str::<Value>(&text).unwrap().to_string().contains(&public_key()));
             }
         }
@@ -99,7 +99,7 @@ fn check_claims(header: &str, claims: &str) {
     assert!(said["exp"].as_f64().unwrap() > 970.0 && said["nbf"].as_f64().unwrap_or(0.0) < 1031.0);
 }
 
-fn user(keys: &KeySet, token: &str) -> Option<String> {
+fn user(keys: &TokenKeySet, token: &str) -> Option<String> {
     let expected = ExpectedClaims {
         issuer: Some("us".into()),
         audiences: vec!["kafka".into()],

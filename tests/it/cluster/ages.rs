@@ -7,7 +7,7 @@ use oncelog_clock::Clock;
 use oncelog_cluster::backend::BucketObjects;
 use oncelog_cluster::memory::{BucketFault, MemJournal, MemObjects};
 use oncelog_cluster::{
-    HeartbeatWriter, LeaderPace, ReachableKind, RestoreRequest, RestoreResult, inspect_replica, leave,
+    HeartbeatWriter, LeaderIntervals, RestorePointKind, RestoreRequest, RestoreResult, inspect_replica, leave,
     reachable_states, timestamp,
 };
 use oncelog_test_support::child::eventually;
@@ -196,8 +196,8 @@ fn every_listed_state_can_be_restored() {
     let back_ends = MemBackEnds { journal: aged.journal.fork(), objects: aged.replica(1, ALL_BUT_RECORDS) };
     let objects: Arc<dyn BucketObjects> = Arc::new(back_ends.objects.clone());
     let listed = reachable_states(&objects, Some(Box::new(back_ends.journal.clone()))).unwrap();
-    let kinds: Vec<ReachableKind> = listed.states.iter().map(|state| state.kind).collect();
-    assert_eq!(kinds, [[ReachableKind::Checkpoint; 4].as_slice(), &[ReachableKind::Journal]].concat());
+    let kinds: Vec<RestorePointKind> = listed.states.iter().map(|state| state.kind).collect();
+    assert_eq!(kinds, [[RestorePointKind::Checkpoint; 4].as_slice(), &[RestorePointKind::Journal]].concat());
     assert_eq!(listed.whole_wall_ms, Some(listed.states[2].last_wall_ms));
     for state in listed.states {
         let wall_ms = state.first_wall_ms.midpoint(state.last_wall_ms);
@@ -211,7 +211,8 @@ fn an_idle_leaders_replica_stays_current_until_something_changes() {
     let (broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = HOUR_MS);
     let writer = &broker.running().broker.leadership().unwrap().writer;
     let objects: Arc<dyn BucketObjects> = Arc::new(ReadOnly(broker.back_ends.objects.clone()));
-    let mut heartbeat_writer = HeartbeatWriter::new(LeaderPace { checkpoint_interval_ms: HOUR_MS, lease_ms: 1_000 });
+    let mut heartbeat_writer =
+        HeartbeatWriter::new(LeaderIntervals { checkpoint_interval_ms: HOUR_MS, lease_ms: 1_000 });
     let mut idle_ms = |is_cut_off| {
         let saved_wall_ms = newest_wall_ms(&broker.back_ends);
         eventually("a later time", || (Clock::system().wall_ms() > saved_wall_ms).then_some(()));

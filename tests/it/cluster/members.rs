@@ -29,7 +29,7 @@ use oncelog_config::{
 };
 use oncelog_engine::access::{CredentialChange, ScramMechanism};
 use oncelog_runtime::audit::ChangeAuthor;
-use oncelog_runtime::cluster::{BrokerDescription, CacheWarmth, MemberContact, NextLeader};
+use oncelog_runtime::cluster::{BrokerContact, BrokerDescription, CacheWarmth, NextLeader};
 use oncelog_server::{BackEnds, BrokerDependencies, RunningBroker, StartError, start};
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use oncelog_test_support::error_codes::{
@@ -158,7 +158,7 @@ fn find_coordinator(client: &mut Client) -> (i16, i32) {
     (found.error_code, found.node_id.0)
 }
 
-fn contact(leader: &TestBroker) -> MemberContact {
+fn contact(leader: &TestBroker) -> BrokerContact {
     let members = leader.running().broker.leadership().unwrap().membership.view().members;
     members.iter().find(|member| member.leads).unwrap().contact.clone().unwrap()
 }
@@ -443,7 +443,7 @@ fn a_follower_that_is_cut_off_logs_nobody_in_once_a_change_is_answered() {
 #[test]
 fn only_a_member_can_use_the_tunnel() {
     let leader = leader(|_| {});
-    let MemberContact { tunnel, certificate, .. } = contact(&leader);
+    let BrokerContact { tunnel, certificate, .. } = contact(&leader);
     let (at, stranger) = ((tunnel.host.as_str(), tunnel.port), TunnelKeyPair::generate().unwrap());
     let mut plain = oncelog_test_support::child::connect(at).unwrap();
     plain.write_all(&leader.connect().framed(11, &fetch_request("t", 0, 0, ReadCommitted))).unwrap();

@@ -10,8 +10,8 @@ use oncelog_cluster::backend::{
 };
 use oncelog_cluster::memory::{BucketFault, MemJournal, MemObjects};
 use oncelog_cluster::{
-    Bucket, CheckpointRun, ClusterSetup, JournalFollower, RescueUse, RestoreFencing, RestorePreview, RestoreRequest,
-    RestoreResult, leave, preview, restore, restore_into,
+    Bucket, CheckpointRun, ClusterSetup, EmergencySnapshotUse, JournalFollower, RestoreFencing, RestorePreview,
+    RestoreRequest, RestoreResult, leave, preview, restore, restore_into,
 };
 use oncelog_config::Config;
 use oncelog_store::StoreError;
@@ -196,7 +196,11 @@ fn a_leader_that_outlives_its_database_loses_nothing() {
         assert_eq!(bucket(&alone).manifests().unwrap(), manifests, "{name}: a starting broker would find the rescue");
         assert_refused(run(&alone, FINAL), "the cluster has lost its database");
         let restored = run(&alone, FORCED).unwrap();
-        assert_eq!((restored.rescue, restored.fenced), (RescueUse::Used, RestoreFencing::Everybody), "{name}");
+        assert_eq!(
+            (restored.rescue, restored.fenced),
+            (EmergencySnapshotUse::Used, RestoreFencing::Everybody),
+            "{name}"
+        );
         assert!(is_marked(&alone), "{name}");
         assert_eq!(transactions_in(&mut broker, &alone), 3, "{name}");
     }
@@ -240,7 +244,7 @@ fn a_rescue_is_used_only_if_nothing_later_is_known() {
         ("another leader on the earlier journal", other_leader, false, 3),
         ("a damaged rescue", damaged, false, 1),
     ] {
-        assert_eq!(run(&back_ends, FORCED).unwrap().rescue == RescueUse::Used, is_used, "{name}");
+        assert_eq!(run(&back_ends, FORCED).unwrap().rescue == EmergencySnapshotUse::Used, is_used, "{name}");
         assert_eq!(transactions_in(&mut broker, &back_ends), expected, "{name}");
     }
 }

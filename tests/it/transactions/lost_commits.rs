@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use oncelog_clock::Clock;
-use oncelog_config::{Config, PrefixTimeout};
+use oncelog_config::{Config, IdPrefixTimeout};
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_runtime::broker::{self, Broker};
 use oncelog_runtime::messages::{Command, Reply};
@@ -217,7 +217,7 @@ fn concurrent_replays_write_it_once_and_no_client_can_take_their_id() {
 #[test]
 fn a_prefix_allows_a_longer_timeout_whose_use_is_shown() {
     const HOUR_MS: i32 = 3_600_000;
-    let longer = vec![PrefixTimeout { prefix: "flink-".to_owned(), max_ms: HOUR_MS }];
+    let longer = vec![IdPrefixTimeout { prefix: "flink-".to_owned(), max_ms: HOUR_MS }];
     let (broker, mut client, clock) = with_clock(|config| config.transactions.max_timeout_ms_by_prefix = longer);
     assert_eq!(client.init_producer(Some("other"), HOUR_MS).0, INVALID_TRANSACTION_TIMEOUT);
     assert_eq!(client.init_producer(Some("flink-0"), HOUR_MS + 1).0, INVALID_TRANSACTION_TIMEOUT);

@@ -38,8 +38,8 @@ use std::sync::Arc;
 use oncelog_cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
 use oncelog_cluster::{
     Bucket, BucketPurge, CheckpointRun, ClaimResult, ClusterLimits, CollectedGarbage, FORMAT, FinishedCheckpoint,
-    GarbageCollection, JournalFollower, LeaderWriter, PendingPack, PurgeNeed, RestoreRequest, RestoreResult,
-    TransferLimits, restore,
+    GarbageCollection, JournalFollower, LeaderWriter, NextPurgeStep, PendingUploadObject, RestoreRequest,
+    RestoreResult, TransferLimits, restore,
 };
 use oncelog_engine::Now;
 use oncelog_runtime::cluster::ClusterMembership;
@@ -101,7 +101,7 @@ pub struct Leader {
     pub process: Process,
     pub checkpoint: Option<CheckpointRun>,
     /// The objects of appends that are being uploaded.
-    packs: Vec<PendingPack>,
+    packs: Vec<PendingUploadObject>,
     /// The checkpoint after which the journal is still to be trimmed, and that whose garbage is still to be collected.
     untrimmed: Option<FinishedCheckpoint>,
     uncollected: Option<FinishedCheckpoint>,
@@ -183,10 +183,10 @@ impl Leader {
         }
         while let Some(purge) = &mut self.purge {
             match purge.step(&self.writer) {
-                Ok(PurgeNeed::Step) => {}
-                Ok(PurgeNeed::Time | PurgeNeed::Checkpoint) => break,
+                Ok(NextPurgeStep::Step) => {}
+                Ok(NextPurgeStep::Time | NextPurgeStep::Checkpoint) => break,
                 // Some simulations lose objects, or give a checkpoint up.
-                Ok(PurgeNeed::Nothing) | Err(StoreError::Damaged(_)) => self.purge = None,
+                Ok(NextPurgeStep::Nothing) | Err(StoreError::Damaged(_)) => self.purge = None,
                 Err(error) => return Err(error),
             }
         }
@@ -299,8 +299,8 @@ impl Cluster {
     /// Reads unsent appends into an object, and uploads objects in any order. A flush sends what a failed upload leaves.
     fn step_upload(&mut self) {
         let Self { dice, leader: Some(Leader { writer, packs, .. }), bulk_bytes, .. } = self else { return };
-        packs.extend(PendingPack::of(writer, &writer.bulk_files()).into_iter().flatten());
-        *bulk_bytes += packs.extract_if(.., |_| dice.once_in(2)).flat_map(PendingPack::upload).sum::<usize>();
+        packs.extend(PendingUploadObject::of(writer, &writer.bulk_files()).into_iter().flatten());
+        *bulk_bytes += packs.extract_if(.., |_| dice.once_in(2)).flat_map(PendingUploadObject::upload).sum::<usize>();
     }
 
     /// Runs one step of any process, or injects a fault. An error ends the leader.

@@ -18,7 +18,7 @@ use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::compaction::CompactionConfig;
 use oncelog_engine::log::RetentionLimits;
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 use oncelog_engine::{Offset, PartitionId};
 use oncelog_runtime::background::compaction::{CompactionJob, JobStep};
 use oncelog_runtime::harness::build::HarnessOptions;
@@ -453,7 +453,7 @@ impl World<'_> {
             if marks {
                 // The log's gap then hides the records of open transactions, and is wider than any index.
                 let changelogs = self.dice.once_in(2).then(|| "table".to_owned()).into_iter().collect();
-                let note = LossNote { changelogs, ..LossNote::unknown(self.harness.now.wall_ms) };
+                let note = RestoreLossNote { changelogs, ..RestoreLossNote::unknown(self.harness.now.wall_ms) };
                 restored::put_note(&disk, &note).expect("the disk has no faults yet");
                 restored::mark(&disk).expect("the disk has no faults yet");
             }

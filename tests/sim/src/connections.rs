@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use oncelog_engine::txn::late::{
-    ClientStyle, ConnectionLiveness, ConnectionOpening, EventTick, FIRST_TICK, RequestArrival, RequestFingerprint,
-    RequestOrigin,
+    ArrivalOrder, ClientRetryStyle, ConnectionLiveness, ConnectionOpening, FIRST_TICK, RequestArrival,
+    RequestFingerprint, RequestOrigin,
 };
 
 use crate::edge::{ClientId, Exchange, Request};
@@ -50,7 +50,7 @@ pub struct Connections {
     all: Vec<Connection>,
     in_use: BTreeMap<(ClientId, Purpose), ConnectionId>,
     accepted: u64,
-    ticks_taken: EventTick,
+    ticks_taken: ArrivalOrder,
 }
 
 /// Returns `None` outside transactions.
@@ -76,7 +76,7 @@ fn prints(request: &Request) -> Vec<RequestFingerprint> {
 }
 
 impl Connections {
-    fn take_tick(&mut self) -> EventTick {
+    fn take_tick(&mut self) -> ArrivalOrder {
         self.ticks_taken += 1;
         FIRST_TICK + self.ticks_taken - 1
     }
@@ -123,7 +123,7 @@ impl Connections {
     pub fn arrive(&mut self, connection: ConnectionId, request: &Request) -> RequestOrigin {
         let is_produce = matches!(request, Request::Produce { .. });
         let reuses = is_produce && library(self.all[connection].who) == Library::Separate;
-        let style = if reuses { ClientStyle::ReusesSequences } else { ClientStyle::Pipelined };
+        let style = if reuses { ClientRetryStyle::ReusesSequences } else { ClientRetryStyle::Pipelined };
         let number = self.accept(connection).0;
         let arrival = RequestArrival { connection: number, tick: FIRST_TICK + self.ticks_taken, style, is_produce };
         self.accept(connection).1.arrive(arrival, &|| prints(request))

@@ -15,7 +15,7 @@ use oncelog_runtime::messages::{Outgoing, PartitionMessage, Reply};
 use oncelog_runtime::owners::damage::DamageRegistry;
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_store::StoreError;
-use oncelog_store::damage_notes::ReadAt;
+use oncelog_store::damage_notes::RepeatableRead;
 use oncelog_store::disk::{read_file, replace_file};
 use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
 use oncelog_store::log::{LogRead, ReadMode};
@@ -194,7 +194,7 @@ impl Run<'_> {
                 LogRead { from, limit, max_bytes: 1, at_least_one: true, memory_bytes: 1 << 20, mode: ReadMode::Block };
             if let Err(StoreError::Damaged(why)) = reader.read(&read) {
                 assert!(self.harmed.contains(&from), "offset {from} is sound: {why}");
-                self.damages.record(self.part, ReadAt::batch(from), &why);
+                self.damages.record(self.part, RepeatableRead::batch(from), &why);
                 self.found.insert(from);
             }
         }

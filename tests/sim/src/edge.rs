@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use oncelog_engine::batch::check::TimestampType;
 use oncelog_engine::batch::repeat::RepeatedBatch;
-use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::samples::{TestRecord, assemble, encode, header};
 use oncelog_engine::batch::{BatchHeader, CodecBudget};
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::coordinator::clients::TxnClient;
@@ -536,11 +536,11 @@ fn append(
     protocol: TxnProtocol,
 ) -> AppendRequest {
     let filler = |n: i32| "x".repeat(if n == 0 && is_large(number) { STORE.entry_bytes } else { 0 });
-    let entry = |n: i32| SampleRecord {
+    let entry = |n: i32| TestRecord {
         value: Some(format!("#{number}#{n}#{}", filler(n)).into_bytes()),
-        ..SampleRecord::default()
+        ..TestRecord::default()
     };
-    let entries: Vec<SampleRecord> = (0..records).map(entry).collect();
+    let entries: Vec<TestRecord> = (0..records).map(entry).collect();
     let plain = header(records);
     let header = BatchHeader {
         attributes: if id.is_some() { 0x10 } else { 0 },

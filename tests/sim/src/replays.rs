@@ -14,7 +14,7 @@ use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::compaction::CompactionConfig;
 use oncelog_engine::coordinator::unfinished::NumberedTxn;
-use oncelog_engine::txn::lost::{LostStage, NoReplay};
+use oncelog_engine::txn::lost::{LostCommitStage, ReplayRefusal};
 use oncelog_engine::{Offset, PartitionId, Producer, ReplyTo};
 use oncelog_runtime::background::compaction::{CompactionJob, JobStep};
 use oncelog_runtime::harness::build::HarnessOptions;
@@ -280,7 +280,7 @@ impl World<'_> {
                 assert!(self.model.promised.insert(serial), "T-623: transaction {serial} is replayed twice");
                 self.totals.replayed += 1;
             }
-            Err(ReplayError::Refused(NoReplay::Gone(_))) => self.totals.gone += 1,
+            Err(ReplayError::Refused(ReplayRefusal::Gone(_))) => self.totals.gone += 1,
             Err(ReplayError::Refused(why)) => panic!("a lost commit is refused: {why:?}"),
             Err(ReplayError::Overtaken) => self.totals.overtaken += 1,
             Err(ReplayError::Failed(_)) => {}
@@ -370,11 +370,11 @@ impl World<'_> {
                 assert!(!kept.contains_key(producer), "T-624: transaction {serial} is repeated, and still listed");
             }
             let is_right = match kept.get(producer) {
-                Some(LostStage::Replayed { .. }) => true,
-                Some(LostStage::Lost { .. }) => {
+                Some(LostCommitStage::Replayed { .. }) => true,
+                Some(LostCommitStage::Lost { .. }) => {
                     !self.model.promised.contains(serial) && !self.model.dismissed.contains(serial)
                 }
-                Some(LostStage::Aborted(_) | LostStage::Restored) => false,
+                Some(LostCommitStage::Aborted(_) | LostCommitStage::Restored) => false,
                 None => {
                     self.model.unwanted.contains(producer)
                         || self.successors(*serial).next().is_some() && !self.model.skipped.contains(serial)

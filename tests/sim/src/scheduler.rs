@@ -19,7 +19,7 @@ use oncelog_runtime::harness::build::{HarnessOptions, coordinator_settings};
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_runtime::messages::{Outgoing, PartitionMessage};
 use oncelog_runtime::owners::coordinator::Coordinator;
-use oncelog_runtime::scheduler::inbox::{CoordinatorInbox, ThreadTurn};
+use oncelog_runtime::scheduler::inbox::{CoordinatorInbox, InboxBatch};
 use oncelog_runtime::scheduler::journal_writer::JournalWriter;
 use oncelog_runtime::scheduler::partitions::ThreadPool;
 use oncelog_runtime::scheduler::rounds::{ConnectionPlacement, RoundRunner, set_offloaded};
@@ -82,7 +82,7 @@ enum CoordinatorThread {
     Lend(Box<Coordinator>),
     Sleep,
     TakeBack,
-    Turn(ThreadTurn),
+    Turn(InboxBatch),
 }
 
 enum JournalThread {

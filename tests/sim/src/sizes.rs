@@ -1,6 +1,6 @@
 //! The small sizes with which a short run crosses every limit of the broker.
 
-use oncelog_engine::coordinator::JobPortions;
+use oncelog_engine::coordinator::WorkPerTurn;
 use oncelog_runtime::harness::build::HarnessOptions;
 use oncelog_store::journal::BLOCK_BYTES;
 use oncelog_store::mem_disk::MemDisk;
@@ -46,8 +46,8 @@ pub const CLUSTER: oncelog_cluster::ClusterSizes = oncelog_cluster::ClusterSizes
     followed_bytes: 3_000,
 };
 
-const PORTIONS: JobPortions =
-    JobPortions { visits_per_turn: 2, letters_per_batch: 3, rows_per_commit: 3, waiting_history_bytes: 8 << 20 };
+const PORTIONS: WorkPerTurn =
+    WorkPerTurn { visits_per_turn: 2, letters_per_batch: 3, rows_per_commit: 3, waiting_history_bytes: 8 << 20 };
 
 pub fn small_disk() -> MemDisk {
     MemDisk::with_sizes(STORE)

@@ -1,4 +1,6 @@
-use oncelog_engine::catalog::{BrokerLevels, CreateTopic, NameCase, ReplicationPolicy, TopicCreator, TopicDefaults};
+use oncelog_engine::catalog::{
+    BrokerConfigLevels, CreateTopic, NameCase, ReplicationPolicy, TopicCreator, TopicDefaults,
+};
 use oncelog_engine::{TopicId, TopicName};
 use oncelog_runtime::messages::CreatedTopic;
 use oncelog_wire::error_codes::TOPIC_ALREADY_EXISTS;
@@ -49,7 +51,7 @@ fn the_response_encodes_in_every_version() {
         partitions: 1,
         node_id: 1,
         replication: ReplicationPolicy::Refuse,
-        levels: BrokerLevels::default(),
+        levels: BrokerConfigLevels::default(),
         case: NameCase::Distinguished,
     };
     let created = CreatedTopic { name: TopicName::from("orders"), id: TopicId([7; 16]), partitions: 6 };

@@ -2,7 +2,7 @@
 
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::fetch::Isolation;
-use oncelog_runtime::reading::aborted_reads::SentOffsets;
+use oncelog_runtime::reading::aborted_reads::FetchedOffsets;
 
 use super::open::FetchTarget;
 use super::read::FetchData;
@@ -20,14 +20,14 @@ pub(super) fn count(ctx: &FetchCtx<'_>, call: &Call, catalog: &Catalog, targets:
             && open.readable.may_have_aborted(&offsets)
             && let Some((topic, _)) = catalog.part(part)
         {
-            due.push(SentOffsets { topic: topic.id, name: topic.name.clone(), log: open.readable.clone(), offsets });
+            due.push(FetchedOffsets { topic: topic.id, name: topic.name.clone(), log: open.readable.clone(), offsets });
         }
     }
     if !due.is_empty()
         && let Some(client) = call.client()
         && !call.is_own_command()
     {
-        for SentOffsets { log, offsets, .. } in ctx.reader.count_aborted(due, client) {
+        for FetchedOffsets { log, offsets, .. } in ctx.reader.count_aborted(due, client) {
             uncounted.put_back(log.part(), offsets);
         }
     }

@@ -11,7 +11,7 @@ use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::fetch::{FetchBudget, Isolation, ReadAllowance, ReadBounds};
 use oncelog_engine::{Offset, Refusal};
 use oncelog_runtime::reading::log_reads::{
-    BatchDelivery, BatchSelector, ColdTurn, ReadBatches, ReadPortion, ReadRange, ReservedMemory, SelectedBatches,
+    BatchDelivery, BatchSelector, DownloadPermit, ReadBatches, ReadPortion, ReadRange, ReservedMemory, SelectedBatches,
     SkippedBytes,
 };
 use oncelog_wire::fetch_response::FetchPayload;
@@ -206,7 +206,7 @@ struct TargetReader<'a> {
     call: &'a Call,
     open: &'a OpenTarget,
     reserved: &'a mut ReservedMemory,
-    cold_turn: &'a mut Option<ColdTurn>,
+    cold_turn: &'a mut Option<DownloadPermit>,
     skipped: Option<Arc<SkippedBytes>>,
 }
 

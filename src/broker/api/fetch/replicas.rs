@@ -10,7 +10,7 @@ use oncelog_engine::fetch::replicas::{
 };
 use oncelog_engine::quirks::returns_to_leader;
 use oncelog_engine::{PartitionId, Refusal};
-use oncelog_runtime::cluster::{BrokerDescription, MemberSettings};
+use oncelog_runtime::cluster::{BrokerDescription, PublishedSettings};
 use oncelog_runtime::owners::partition::published::{Availability, PartitionView};
 
 use super::open::{FetchTarget, TargetState};
@@ -35,7 +35,7 @@ pub(super) fn nodes_for(ctx: &FetchCtx<'_>, call: &Call, rack: &str) -> Vec<i32>
     let settings = membership.settings();
     let listener = call.peer.listener.as_str();
     // Any other follower would send this consumer back, could not log it in, or would show it other records.
-    let agrees = |theirs: &MemberSettings| {
+    let agrees = |theirs: &PublishedSettings| {
         theirs.authorizes_as(settings)
             && theirs.isolates_as(settings)
             && theirs.logs_in_as(settings, listener, call.peer.credential())

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 
-use oncelog_engine::batch::check::{BatchRules, KeyRule, TimestampType, check};
+use oncelog_engine::batch::check::{BatchRules, KeyRequirement, TimestampType, check};
 use oncelog_engine::batch::samples::{assemble, header};
 use oncelog_engine::batch::{BatchHeader, CodecBudget, checksum};
 use oncelog_engine::{PartitionId, Refusal};
@@ -16,7 +16,7 @@ const RECORD: &[u8] = &[12, 0, 0, 0, 1, 1, 0];
 const RULES: BatchRules = BatchRules {
     max_message_bytes: 1 << 20,
     segment_bytes: 1 << 30,
-    keys: KeyRule::Optional,
+    keys: KeyRequirement::Optional,
     timestamp_type: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: i64::MAX,

@@ -10,16 +10,16 @@ use futures_util::future::{join_all, select_all};
 use tokio::sync::watch;
 
 use oncelog_engine::access::Operation;
-use oncelog_engine::coordinator::share_groups::WindowPlacement;
+use oncelog_engine::coordinator::share_groups::ShareStartOffset;
 use oncelog_engine::fetch::Isolation;
 use oncelog_engine::group::OffsetReset;
 use oncelog_engine::group::share::{
-    AcquireAllowance, AcquiredRange, SessionView, ShareFetchTicket, ShareOffer, SharePosition, bytes_to_send,
+    AcquireAllowance, AcquiredRange, ShareFetchTicket, ShareOffer, SharePosition, ShareSessionView, bytes_to_send,
 };
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap};
 use oncelog_runtime::owners::partition::published::PartitionView;
 use oncelog_runtime::owners::partition::readable::{ReadableLog, bounds_at, whole_bounds};
-use oncelog_runtime::reading::aborted_reads::SentOffsets;
+use oncelog_runtime::reading::aborted_reads::FetchedOffsets;
 use oncelog_runtime::reading::log_reads::{ReadBatches, ReadPortion, ReadRange, ReservedMemory};
 use oncelog_wire::share::ShareLimits;
 
@@ -98,7 +98,7 @@ impl<'a> Taker<'a> {
 
     /// Returns the partitions that have records or have failed. `turn` picks the partition to read first, so that none
     /// is starved.
-    pub(super) async fn take(mut self, view: SessionView, turn: usize, may_wait: bool) -> Results {
+    pub(super) async fn take(mut self, view: ShareSessionView, turn: usize, may_wait: bool) -> Results {
         // The acknowledgments are stored, and their results must reach the client. If the coordinator refuses a later
         // step, because the disk is full or the broker stops, the response therefore only lacks records.
         if let Err(refusal) = self.take_or_wait(view, turn, may_wait).await {
@@ -109,7 +109,7 @@ impl<'a> Taker<'a> {
         self.results
     }
 
-    async fn take_or_wait(&mut self, mut view: SessionView, turn: usize, may_wait: bool) -> Result<(), Refusal> {
+    async fn take_or_wait(&mut self, mut view: ShareSessionView, turn: usize, may_wait: bool) -> Result<(), Refusal> {
         let broker = &self.ctx.broker;
         let mut timeout = pin!(tokio::time::sleep(if may_wait { self.max_wait } else { Duration::ZERO }));
         self.open(&view).await;
@@ -154,7 +154,7 @@ impl<'a> Taker<'a> {
     }
 
     /// Opens the session's partitions. The Read permission is checked on every request.
-    async fn open(&mut self, view: &SessionView) {
+    async fn open(&mut self, view: &ShareSessionView) {
         let broker = &self.ctx.broker;
         let catalog = self.ctx.broker.catalog();
         let mut may_read = self.call.rights(self.ctx).topics(Operation::Read);
@@ -189,7 +189,7 @@ impl<'a> Taker<'a> {
     }
 
     /// Returns the view after the group has got the start offsets that it lacks.
-    async fn place(&mut self, view: SessionView) -> Result<SessionView, Refusal> {
+    async fn place(&mut self, view: ShareSessionView) -> Result<ShareSessionView, Refusal> {
         let placements = self.placements(&view).await;
         if placements.is_empty() {
             return Ok(view);
@@ -204,7 +204,7 @@ impl<'a> Taker<'a> {
 
     /// Works out where the group starts in the partitions that it has not read before. It also brings the group back
     /// from beyond the end of a log, where it would miss the records that are written next.
-    async fn placements(&mut self, view: &SessionView) -> Vec<WindowPlacement> {
+    async fn placements(&mut self, view: &ShareSessionView) -> Vec<ShareStartOffset> {
         let mut placements = Vec::new();
         for (part, seen) in view.positions.iter().copied() {
             let Some(log) = self.logs.get(&part) else { continue };
@@ -223,7 +223,7 @@ impl<'a> Taker<'a> {
                 (SharePosition::At(_) | SharePosition::Blocked, _) => continue,
             };
             match offset {
-                Ok(offset) => placements.push(WindowPlacement { part, seen, offset }),
+                Ok(offset) => placements.push(ShareStartOffset { part, seen, offset }),
                 // Records were deleted during the search. Clients retry on this error.
                 Err(Refusal::OffsetOutOfRange) => self.fail(part, Refusal::KafkaStorageError),
                 Err(refusal) => self.fail(part, refusal),
@@ -237,7 +237,7 @@ impl<'a> Taker<'a> {
         self.ctx.broker.catalog().part(part).map_or(default, |(topic, _)| topic.settings.isolation(default))
     }
 
-    fn isolation(&self, view: &SessionView, part: PartitionId) -> Isolation {
+    fn isolation(&self, view: &ShareSessionView, part: PartitionId) -> Isolation {
         view.settings.isolation.on_topic(self.topic_isolation(part))
     }
 
@@ -258,7 +258,7 @@ impl<'a> Taker<'a> {
     }
 
     /// Takes a new view of every log, and returns the partitions in which the group is not at the end.
-    fn unread(&mut self, view: &SessionView) -> Vec<Unread> {
+    fn unread(&mut self, view: &ShareSessionView) -> Vec<Unread> {
         let mut unread = Vec::new();
         for (part, position) in &view.positions {
             let isolation = self.isolation(view, *part);
@@ -280,7 +280,7 @@ impl<'a> Taker<'a> {
     }
 
     /// Returns whether it has offered the coordinator anything.
-    async fn read_and_acquire(&mut self, view: &SessionView, turn: usize) -> Result<bool, Refusal> {
+    async fn read_and_acquire(&mut self, view: &ShareSessionView, turn: usize) -> Result<bool, Refusal> {
         let mut unread = self.unread(view);
         let Some(turn) = turn.checked_rem(unread.len()) else { return Ok(false) };
         unread.rotate_left(turn);
@@ -342,7 +342,7 @@ impl<'a> Taker<'a> {
         let Some(((topic, _), client)) = catalog.part(part).zip(self.call.client()) else { return };
         let decided = acquired.iter().map(|run| run.offsets.start..run.offsets.end.min(last_stable));
         let sent =
-            |offsets| SentOffsets { topic: topic.id, name: topic.name.clone(), log: log.readable.clone(), offsets };
+            |offsets| FetchedOffsets { topic: topic.id, name: topic.name.clone(), log: log.readable.clone(), offsets };
         let all = decided.filter(|offsets| !offsets.is_empty()).map(sent).collect();
         self.ctx.broker.reader().count_aborted(all, client);
     }

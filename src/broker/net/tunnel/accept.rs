@@ -18,7 +18,7 @@ use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{KnownMembers, Leadership};
 use oncelog_runtime::events::fencing::ConnectedClients;
 
-use super::{ACCEPTED, HttpClient, SHARED_OUTAGE, TunnelDialer, TunnelHello, TunnelTransport};
+use super::{ACCEPTED, SHARED_OUTAGE, TunnelDialer, TunnelHello, TunnelTransport, TunneledHttpPeer};
 use crate::api::service::ClientPeer;
 use crate::net::admission::{LoginSlot, LoginSlots};
 use crate::net::connection;
@@ -34,7 +34,7 @@ const PORT_NAME: &str = "cluster";
 
 /// Serves a tunnel of an HTTP port until it closes.
 pub type HttpTunnel =
-    Box<dyn Fn(Box<dyn TunnelTransport>, HttpClient) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
+    Box<dyn Fn(Box<dyn TunnelTransport>, TunneledHttpPeer) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
 pub struct TunnelPort {
     pub dialer: Arc<TunnelDialer>,

@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use oncelog_auth::tls::{ClientStream, TunnelKeyPair};
-use oncelog_runtime::cluster::{ClusterMembership, CurrentLeader, HOLD_MS, KnownMembers, MemberContact};
+use oncelog_runtime::cluster::{BrokerContact, ClusterMembership, CurrentLeader, HOLD_MS, KnownMembers};
 
 use super::{ACCEPTED, SHARED_OUTAGE, TunnelHello};
 
@@ -86,7 +86,7 @@ impl TunnelDialer {
 
     async fn greet(
         &self,
-        MemberContact { tunnel, certificate, .. }: &MemberContact,
+        BrokerContact { tunnel, certificate, .. }: &BrokerContact,
         hello: &TunnelHello,
     ) -> io::Result<ClientStream<TcpStream>> {
         let socket = TcpStream::connect((tunnel.host.as_str(), tunnel.port)).await?;
@@ -136,11 +136,11 @@ impl TunnelDialer {
     }
 }
 
-fn contact_of(view: &KnownMembers) -> Result<&MemberContact, &'static str> {
+fn contact_of(view: &KnownMembers) -> Result<&BrokerContact, &'static str> {
     let contact = view.leader().and_then(|leader| leader.contact.as_ref());
     contact.ok_or("the leader has published no address for forwarded requests")
 }
 
-fn unreachable(leader: &MemberContact, error: &io::Error) -> String {
+fn unreachable(leader: &BrokerContact, error: &io::Error) -> String {
     format!("the leader cannot be reached at {} (its cluster.advertised): {error}", leader.tunnel)
 }

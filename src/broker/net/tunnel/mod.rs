@@ -45,11 +45,11 @@ pub enum TunnelHello {
         software: Option<(String, String)>,
     },
     /// The leader checks the request's own credentials.
-    Http(HttpClient),
+    Http(TunneledHttpPeer),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HttpClient {
+pub struct TunneledHttpPeer {
     pub port: HttpPort,
     pub address: SocketAddr,
     /// The principal of its client certificate.
@@ -77,7 +77,7 @@ impl TunnelHello {
                 out.u8(1).text(&address.to_string()).text(listener.as_str()).text(principal.as_str());
                 out.optional_text(name).optional_text(version)
             }
-            Self::Http(HttpClient { port, address, certificate, has_local_token }) => {
+            Self::Http(TunneledHttpPeer { port, address, certificate, has_local_token }) => {
                 out.u8(if *port == HttpPort::Admin { 2 } else { 3 }).text(&address.to_string());
                 out.optional_text(certificate.as_ref().map(Principal::as_str)).u8((*has_local_token).into())
             }
@@ -109,7 +109,7 @@ impl TunnelHello {
         };
         let address = from.text()?.parse().ok()?;
         let certificate = from.optional_text()?.and_then(Principal::parse);
-        Some(Self::Http(HttpClient { port, address, certificate, has_local_token: from.u8() == Some(1) }))
+        Some(Self::Http(TunneledHttpPeer { port, address, certificate, has_local_token: from.u8() == Some(1) }))
     }
 
     async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {

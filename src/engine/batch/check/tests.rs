@@ -1,14 +1,14 @@
 #![expect(clippy::arithmetic_side_effects, reason = "a test may count freely: an overflow fails it")]
 
 use super::*;
-use crate::batch::samples::{self, SampleRecord};
+use crate::batch::samples::{self, TestRecord};
 
 const NOW_MS: i64 = 1_700_000_000_000;
 
 const RULES: BatchRules = BatchRules {
     max_message_bytes: 1_048_588,
     segment_bytes: 1 << 30,
-    keys: KeyRule::Optional,
+    keys: KeyRequirement::Optional,
     timestamp_type: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: 3_600_000,
@@ -20,8 +20,8 @@ fn check(records: Option<&[u8]>, rules: &BatchRules) -> Result<BatchHeader, Batc
     super::check(records, rules, &mut { CodecBudget::MAX }).map(|header| header.expect("the budget is large enough"))
 }
 
-fn entries(count: usize) -> Vec<SampleRecord> {
-    vec![SampleRecord { value: Some(b"value".to_vec()), key: Some(b"key".to_vec()), ..SampleRecord::default() }; count]
+fn entries(count: usize) -> Vec<TestRecord> {
+    vec![TestRecord { value: Some(b"value".to_vec()), key: Some(b"key".to_vec()), ..TestRecord::default() }; count]
 }
 
 fn batch(change: impl Fn(&mut BatchHeader)) -> Vec<u8> {
@@ -167,14 +167,10 @@ fn parsing() {
 /// T-338 to T-340a.
 #[test]
 fn keys_and_times() {
-    let at = |delta_ms: i64, key: bool| SampleRecord {
-        delta_ms,
-        key: key.then(|| b"k".to_vec()),
-        ..SampleRecord::default()
-    };
-    let rules = BatchRules { before_max_ms: 1000, after_max_ms: 1000, keys: KeyRule::Needed, ..RULES };
-    let validate =
-        |rules: &BatchRules, times: [SampleRecord; 3]| check(Some(&with(&samples::encode(&times), 0)), rules);
+    let at =
+        |delta_ms: i64, key: bool| TestRecord { delta_ms, key: key.then(|| b"k".to_vec()), ..TestRecord::default() };
+    let rules = BatchRules { before_max_ms: 1000, after_max_ms: 1000, keys: KeyRequirement::Needed, ..RULES };
+    let validate = |rules: &BatchRules, times: [TestRecord; 3]| check(Some(&with(&samples::encode(&times), 0)), rules);
     let bad = |result: Result<BatchHeader, BatchRejection>| {
         let no = result.unwrap_err();
         assert!(no.show_log_start && no.message.is_some());
@@ -193,7 +189,7 @@ fn keys_and_times() {
     let stamped = BatchRules { timestamp_type: TimestampType::LogAppendTime, ..rules };
     assert!(validate(&stamped, [at(0, true), at(-9999, true), at(9999, true)]).is_ok(), "T-345");
 
-    let many = vec![SampleRecord::default(); 5000];
+    let many = vec![TestRecord::default(); 5000];
     let header = samples::header(5000);
     let no = check(Some(&samples::assemble(&header, &samples::encode(&many))), &rules).unwrap_err();
     assert_eq!(no.bad_records.len(), MAX_BAD_RECORDS);
@@ -203,7 +199,7 @@ fn keys_and_times() {
 /// The stored maximum timestamp comes from the records, not from the client's header.
 #[test]
 fn largest_timestamp() {
-    let times = [5, 70, 20].map(|delta_ms| SampleRecord { delta_ms, ..SampleRecord::default() });
+    let times = [5, 70, 20].map(|delta_ms| TestRecord { delta_ms, ..TestRecord::default() });
     for codec in 0..=4 {
         let mut bytes = with(&samples::compress(codec, &samples::encode(&times)), codec);
         let header = check(Some(&bytes), &RULES).unwrap();

@@ -1,12 +1,12 @@
 use super::*;
-use crate::batch::samples::{self, SampleRecord};
+use crate::batch::samples::{self, TestRecord};
 
 const KEY: &[u8] = b"trace";
 const WIDE: HeaderSearch =
     HeaderSearch { plain_bytes: 1 << 20, decompressed_bytes: 1 << 20, values: 8, value_bytes: 8 };
 
-fn entry(headers: &[(&'static str, Option<&'static str>)], value_bytes: usize) -> SampleRecord {
-    SampleRecord {
+fn entry(headers: &[(&'static str, Option<&'static str>)], value_bytes: usize) -> TestRecord {
+    TestRecord {
         delta_ms: 0,
         key: Some(b"k".to_vec()),
         value: Some(vec![b'v'; value_bytes]),
@@ -14,7 +14,7 @@ fn entry(headers: &[(&'static str, Option<&'static str>)], value_bytes: usize) -
     }
 }
 
-fn batch(codec: i16, entries: &[SampleRecord]) -> Vec<u8> {
+fn batch(codec: i16, entries: &[TestRecord]) -> Vec<u8> {
     let header = samples::header(i32::try_from(entries.len()).unwrap());
     let attributes = if codec == 5 { 2 } else { codec };
     samples::assemble(&BatchHeader { attributes, ..header }, &samples::compress(codec, &samples::encode(entries)))

@@ -1,6 +1,6 @@
 use super::*;
-use crate::batch::check::{BatchRules, KeyRule, TimestampType, check};
-use crate::batch::samples::{self, SampleRecord};
+use crate::batch::check::{BatchRules, KeyRequirement, TimestampType, check};
+use crate::batch::samples::{self, TestRecord};
 
 const ALL: [CompressionType; 8] = [
     CompressionType::Uncompressed,
@@ -16,7 +16,7 @@ const ALL: [CompressionType; 8] = [
 const RULES: BatchRules = BatchRules {
     max_message_bytes: 1 << 20,
     segment_bytes: 1 << 30,
-    keys: KeyRule::Optional,
+    keys: KeyRequirement::Optional,
     timestamp_type: TimestampType::CreateTime,
     before_max_ms: i64::MAX,
     after_max_ms: i64::MAX,
@@ -26,10 +26,8 @@ const RULES: BatchRules = BatchRules {
 
 /// Returns varied records that are larger than one block of any codec.
 fn payload() -> Vec<u8> {
-    let entry = |index: usize| SampleRecord {
-        value: Some(index.to_string().repeat(200).into_bytes()),
-        ..SampleRecord::default()
-    };
+    let entry =
+        |index: usize| TestRecord { value: Some(index.to_string().repeat(200).into_bytes()), ..TestRecord::default() };
     samples::encode(&(0..300).map(entry).collect::<Vec<_>>())
 }
 

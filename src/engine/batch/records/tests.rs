@@ -1,12 +1,12 @@
 #![expect(clippy::arithmetic_side_effects, reason = "a test may count freely: an overflow fails it")]
 
 use super::*;
-use crate::batch::samples::{self, SampleRecord};
+use crate::batch::samples::{self, TestRecord};
 use crate::batch::{patch, stamp_log_append_time};
 
-fn sample() -> Vec<SampleRecord> {
+fn sample() -> Vec<TestRecord> {
     (0..500)
-        .map(|index| SampleRecord {
+        .map(|index| TestRecord {
             delta_ms: i64::from(index) * 3 - 100,
             key: (index % 3 != 0).then(|| vec![b'k'; usize::try_from(index).unwrap() % 7]),
             value: (index % 5 != 0).then(|| vec![b'v'; 300]),
@@ -56,8 +56,8 @@ fn codecs() {
 #[test]
 fn budgets() {
     const VALUE_BYTES: usize = 9 << 20;
-    let large = SampleRecord { value: Some(vec![0; VALUE_BYTES]), ..SampleRecord::default() };
-    let payload = samples::encode(&[SampleRecord::default(), large]);
+    let large = TestRecord { value: Some(vec![0; VALUE_BYTES]), ..TestRecord::default() };
+    let payload = samples::encode(&[TestRecord::default(), large]);
     let budget = |output_bytes, window_log| CodecBudget { output_bytes, window_log };
     for (name, codec, budget, is_enough) in [
         ("gzip", 1, budget(10 << 20, 10), true),

@@ -8,7 +8,7 @@ const SUBTRACT: i8 = 3;
 type Change<'a> = (&'a str, i8, Option<&'a str>);
 
 fn alter(before: &[(&str, &str)], changes: &[Change<'_>]) -> Result<Vec<(String, String)>, Refusal> {
-    let levels = BrokerLevels::default();
+    let levels = BrokerConfigLevels::default();
     let before: Vec<_> = before.iter().map(|(k, v)| ((*k).to_owned(), Some((*v).to_owned()))).collect();
     let before = TopicSettings::of(&before, &levels).unwrap();
     let changes: Result<Vec<_>, CatalogError> = changes
@@ -73,7 +73,7 @@ fn refusals() {
 
 #[test]
 fn the_whole_set() {
-    let levels = BrokerLevels::default();
+    let levels = BrokerConfigLevels::default();
     let pair = |key: &str, value: Option<&str>| (key.to_owned(), value.map(str::to_owned));
     let code = |given: &[(String, Option<String>)]| TopicSettings::replaced(given, &levels).map_err(|r| r.refusal);
     assert_eq!(code(&[]), Ok(TopicSettings::default()), "A-318");

@@ -1,6 +1,6 @@
 use super::*;
 use crate::catalog::tests::{defaults, topic};
-use crate::catalog::{BrokerLevels, TopicSettings};
+use crate::catalog::{BrokerConfigLevels, TopicSettings};
 
 fn given(configs: &[(&str, &str)]) -> Vec<(String, Option<String>)> {
     configs.iter().map(|(key, value)| ((*key).to_owned(), Some((*value).to_owned()))).collect()
@@ -14,7 +14,7 @@ fn spec(name: &str, partitions: Option<i32>, configs: &[(&str, &str)]) -> Create
 /// count, changed keys and differences.
 #[test]
 fn a_topic_becomes_what_is_declared() {
-    let settings = TopicSettings::of(&given(&[("retention.ms", "5")]), &BrokerLevels::default()).unwrap();
+    let settings = TopicSettings::of(&given(&[("retention.ms", "5")]), &BrokerConfigLevels::default()).unwrap();
     let catalog = Catalog::default().with(Topic { settings, ..topic("t", 1, &[1, 2]) });
     type Case<'a> = (Option<i32>, &'a [(&'a str, &'a str)], Option<i32>, &'a [&'a str], usize);
     let table: &[Case<'_>] = &[
@@ -30,7 +30,7 @@ fn a_topic_becomes_what_is_declared() {
         let declared = catalog.declare(
             &[spec("t", *partitions, configs)],
             DeclarationStorage::NotStored,
-            &BrokerLevels::default(),
+            &BrokerConfigLevels::default(),
         );
         assert_eq!(declared.create, [], "{configs:?}");
         assert_eq!(declared.grow.first().map(|grow| grow.count), *grown, "{partitions:?}");
@@ -44,8 +44,8 @@ fn a_topic_becomes_what_is_declared() {
     }
     let new = spec("new", Some(3), &[("retention.ms", "5")]);
     assert_eq!(
-        catalog.declare(std::slice::from_ref(&new), DeclarationStorage::Stored, &BrokerLevels::default()),
-        DeclarationPlan { create: vec![new], ..DeclarationPlan::default() }
+        catalog.declare(std::slice::from_ref(&new), DeclarationStorage::Stored, &BrokerConfigLevels::default()),
+        DeclaredTopicsPlan { create: vec![new], ..DeclaredTopicsPlan::default() }
     );
 }
 
@@ -67,7 +67,7 @@ fn a_config_is_applied_only_when_its_declaration_changes() {
         let plan = catalog.declare(
             &[spec("t", None, &retention(Some(declared)))],
             DeclarationStorage::Stored,
-            &BrokerLevels::default(),
+            &BrokerConfigLevels::default(),
         );
         assert_eq!(plan.change.len(), usize::from(is_applied), "{rule}");
         assert_eq!(matches!(plan.differences[..], [TopicDifference::KeptSetting { .. }]), !is_applied, "{rule}");

@@ -2,12 +2,12 @@ use super::*;
 use crate::SortedMap;
 use crate::catalog::settings::excerpt;
 use crate::catalog::tests::{defaults, topic};
-use crate::catalog::{BrokerLevels, Topic};
+use crate::catalog::{BrokerConfigLevels, Topic};
 
 fn held() -> Catalog {
     let given = [("cleanup.policy", " compact, delete "), ("preallocate", "TRUE"), ("min.cleanable.dirty.ratio", "1")];
     let given: Vec<_> = given.iter().map(|(k, v)| ((*k).to_owned(), Some((*v).to_owned()))).collect();
-    let settings = TopicSettings::of(&given, &BrokerLevels::default()).unwrap();
+    let settings = TopicSettings::of(&given, &BrokerConfigLevels::default()).unwrap();
     Catalog::default().with(Topic { settings, ..topic("t", 1, &[1]) })
 }
 
@@ -100,7 +100,7 @@ fn topic_entries_follow_a_305_and_a_306() {
 #[test]
 fn sources_name_the_level() {
     let level = |name: &str, value: &str| SortedMap::from([(name.to_owned(), value.to_owned())]);
-    let levels = BrokerLevels {
+    let levels = BrokerConfigLevels {
         dynamic: SortedMap::new(),
         dynamic_default: level("log.retention.ms", "60000"),
         configured: level("log.retention.minutes", "2"),
@@ -127,7 +127,8 @@ fn sources_name_the_level() {
 fn a_broker_reports_the_configs_that_tools_read() {
     let configured = [("listeners", "EXTERNAL://:9092"), ("auto.create.topics.enable", "false")];
     let configured = configured.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
-    let defaults = TopicDefaults { levels: BrokerLevels { configured, ..BrokerLevels::default() }, ..defaults() };
+    let defaults =
+        TopicDefaults { levels: BrokerConfigLevels { configured, ..BrokerConfigLevels::default() }, ..defaults() };
     let all = held().describe(ResourceKind::Broker, "1", None, &defaults).unwrap();
     assert!(all.is_sorted_by(|a, b| a.name < b.name), "A-341: each key once");
     let table = [

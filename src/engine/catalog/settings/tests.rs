@@ -2,10 +2,10 @@ use super::*;
 use crate::catalog::keys::KEYS;
 
 fn given(pairs: &[(&str, &str)]) -> Result<TopicSettings, CatalogError> {
-    given_over(pairs, &BrokerLevels::default())
+    given_over(pairs, &BrokerConfigLevels::default())
 }
 
-fn given_over(pairs: &[(&str, &str)], levels: &BrokerLevels) -> Result<TopicSettings, CatalogError> {
+fn given_over(pairs: &[(&str, &str)], levels: &BrokerConfigLevels) -> Result<TopicSettings, CatalogError> {
     let pairs: Vec<_> = pairs.iter().map(|(k, v)| ((*k).to_owned(), Some((*v).to_owned()))).collect();
     TopicSettings::of(&pairs, levels)
 }
@@ -53,7 +53,7 @@ fn defaults_follow_a_331() {
         min_cleanable_dirty_ratio: 0.5,
         file_delete_delay_ms: 60_000,
     };
-    assert_eq!(TopicSettings::default().in_effect(&BrokerLevels::default()), expected, "A-331");
+    assert_eq!(TopicSettings::default().in_effect(&BrokerConfigLevels::default()), expected, "A-331");
 }
 
 /// Each override changes only its own field: (key, value, expected settings).
@@ -87,7 +87,7 @@ fn overrides_take_effect() {
         ("min.cleanable.dirty.ratio", "1", |s| s.min_cleanable_dirty_ratio = 1.0),
         ("file.delete.delay.ms", "0", |s| s.file_delete_delay_ms = 0),
     ];
-    let levels = BrokerLevels::default();
+    let levels = BrokerConfigLevels::default();
     for (key, value, change) in table {
         let mut expected = TopicSettings::default().in_effect(&levels);
         change(&mut expected);
@@ -100,9 +100,9 @@ fn overrides_take_effect() {
 /// The codec and level come from the topic, or else from the broker.
 #[test]
 fn compression_follows_the_topic_then_the_broker() {
-    let levels = |given: &[(&str, &str)]| BrokerLevels {
+    let levels = |given: &[(&str, &str)]| BrokerConfigLevels {
         configured: given.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
-        ..BrokerLevels::default()
+        ..BrokerConfigLevels::default()
     };
     let zstd = given(&[("compression.type", "zstd"), ("compression.zstd.level", "-7")]).unwrap();
     assert_eq!(zstd.in_effect(&levels(&[])).compression, CompressionType::Zstd(-7));
@@ -188,9 +188,9 @@ fn the_last_of_two_values_counts() {
 /// broker configs apply to topics without an override.
 #[test]
 fn topics_fall_back_to_broker_configs() {
-    let hours = BrokerLevels {
+    let hours = BrokerConfigLevels {
         configured: configured(&[("log.retention.hours", "2"), ("log.roll.hours", "1"), ("message.max.bytes", "5")]),
-        ..BrokerLevels::default()
+        ..BrokerConfigLevels::default()
     };
     let own = given(&[("max.message.bytes", "6")]).unwrap();
     let effect = own.in_effect(&hours);
@@ -205,16 +205,20 @@ fn topics_fall_back_to_broker_configs() {
     finer.dynamic.insert("log.retention.ms".to_owned(), "5".to_owned());
     assert_eq!(own.in_effect(&finer).retention_ms, Some(5), "A-306");
     assert_eq!(hours.check(), Ok(()));
-    let lag = BrokerLevels {
+    let lag = BrokerConfigLevels {
         configured: configured(&[("log.cleaner.max.compaction.lag.ms", "5")]),
-        ..BrokerLevels::default()
+        ..BrokerConfigLevels::default()
     };
     assert!(given_over(&[("min.compaction.lag.ms", "6")], &lag).is_err(), "A-331: values in effect are compared");
     assert!(given_over(&[("min.compaction.lag.ms", "5")], &lag).is_ok(), "A-331");
-    let wrong = BrokerLevels { configured: configured(&[("log.roll.hours", "0")]), ..BrokerLevels::default() };
+    let wrong =
+        BrokerConfigLevels { configured: configured(&[("log.roll.hours", "0")]), ..BrokerConfigLevels::default() };
     let message = wrong.check().unwrap_err();
     assert_eq!(message, "Invalid value 0 for configuration log.roll.hours: Value must be at least 1");
-    let forever = BrokerLevels { configured: configured(&[("log.retention.hours", "-1")]), ..BrokerLevels::default() };
+    let forever = BrokerConfigLevels {
+        configured: configured(&[("log.retention.hours", "-1")]),
+        ..BrokerConfigLevels::default()
+    };
     assert_eq!(own.in_effect(&forever).retention_ms, None, "A-307");
 }
 
@@ -222,6 +226,6 @@ fn topics_fall_back_to_broker_configs() {
 #[test]
 fn stored_settings_that_are_not_valid_any_more_have_no_effect() {
     let old = TopicSettings::stored(configured(&[("message.format.version", "2.8"), ("segment.bytes", "14")]));
-    assert_eq!(old.in_effect(&BrokerLevels::default()).segment_bytes, 1_073_741_824);
+    assert_eq!(old.in_effect(&BrokerConfigLevels::default()).segment_bytes, 1_073_741_824);
     assert_eq!(TopicSettings::decode(&old.encode()), Ok(old));
 }

@@ -1,7 +1,7 @@
 use super::*;
 use crate::catalog::{TopicPlan, TopicSettings};
 use crate::coordinator::share_fetches::{SessionRequest, ShareEffects, ShareTurn};
-use crate::group::share::{AcquireAllowance, SessionEpoch, ShareOffer};
+use crate::group::share::{AcquireAllowance, ShareOffer, ShareSessionEpoch};
 use crate::{Now, PartitionId, TopicId};
 
 /// Acquires up to 2,000 records in each partition, with a marker after each, and returns how many each partition gave.
@@ -9,11 +9,11 @@ fn acquire(state: &mut CoordinatorState, group: &str, parts: &[PartitionId]) -> 
     let (broker, now) = (crate::coordinator::tests::settings(), Now { mono_ms: 0, wall_ms: 0 });
     let mut turn = ShareTurn { broker: &broker, now, effects: ShareEffects::default() };
     state.set_start_offsets(&group.into(), &parts.iter().map(|part| (*part, 0)).collect::<Vec<_>>(), now).unwrap();
-    let key = crate::group::share::SessionKey { group: group.into(), member: "m".into() };
+    let key = crate::group::share::ShareSessionKey { group: group.into(), member: "m".into() };
     let added = parts.to_vec();
     let open = SessionRequest {
         key,
-        epoch: SessionEpoch::Open,
+        epoch: ShareSessionEpoch::Open,
         connection: 0,
         added,
         forgotten: Vec::new(),

@@ -1,15 +1,15 @@
 //! The limits of share groups, and what startup makes of their rows.
 
 use crate::coordinator::OffsetKey;
-use crate::group::share::SessionKey;
+use crate::group::share::ShareSessionKey;
 use bytes::Bytes;
 
 use super::super::recover::LoadedRows;
 use super::super::rows::{PartitionRow, RowKey};
 use super::super::share_fetches::{BegunShareFetch, SessionRequest, ShareEffects, ShareTurn};
 use super::super::{CoordinatorLimits, CoordinatorState};
-use crate::group::share::{AckBatch, AcquireAllowance, SessionEpoch, ShareOffer, WindowRow};
-use crate::group::{GroupConfig, GroupRow, RowState};
+use crate::group::share::{AckBatch, AcquireAllowance, ShareOffer, ShareSessionEpoch, ShareWindowRow};
+use crate::group::{GroupConfig, GroupRow, StoredGroupState};
 use crate::{Now, PartitionId, Refusal, TopicId};
 
 pub(super) const BROKER: GroupConfig = GroupConfig {
@@ -31,11 +31,11 @@ fn turn() -> ShareTurn<'static> {
 fn loaded(windows: impl IntoIterator<Item = (crate::GroupId, PartitionId)>) -> CoordinatorState {
     let windows = windows.into_iter().map(|(group, part)| OffsetKey { group, part });
     let part = PartitionRow { topic: TopicId([1; 16]), index: 0, log_start: 0, transactional: false, point: None };
-    let classic = GroupRow { generation: 1, protocol_type: None, state: RowState::Empty { since_ms: 0 } };
+    let classic = GroupRow { generation: 1, protocol_type: None, state: StoredGroupState::Empty { since_ms: 0 } };
     let rows = LoadedRows {
         parts: vec![(PART, part)],
         groups: vec![("classic".into(), classic)],
-        windows: windows.into_iter().map(|key| (key, WindowRow::default())).collect(),
+        windows: windows.into_iter().map(|key| (key, ShareWindowRow::default())).collect(),
         ..LoadedRows::default()
     };
     let limits = CoordinatorLimits { groups: 100, ..CoordinatorLimits::default() };
@@ -45,8 +45,8 @@ fn loaded(windows: impl IntoIterator<Item = (crate::GroupId, PartitionId)>) -> C
 fn request(state: &mut CoordinatorState, id: u64, epoch: i32, codes: &[u8]) -> Result<BegunShareFetch, Refusal> {
     let batch = AckBatch { first: 0, last: 1_999, codes: Bytes::copy_from_slice(codes) };
     let request = SessionRequest {
-        key: SessionKey { group: id.to_string().into(), member: "m".into() },
-        epoch: SessionEpoch::of(epoch),
+        key: ShareSessionKey { group: id.to_string().into(), member: "m".into() },
+        epoch: ShareSessionEpoch::of(epoch),
         connection: id,
         added: vec![PART],
         forgotten: Vec::new(),

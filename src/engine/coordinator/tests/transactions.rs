@@ -313,7 +313,7 @@ fn find_filters_and_lists_the_oldest_first() {
 /// T-257, T-259.
 #[test]
 fn an_end_at_the_last_epoch_allocates_a_producer_id() {
-    use crate::txn::end::EndCheck;
+    use crate::txn::end::EndTxnCheck;
     use crate::txn::{LAST_EPOCH, TxnAddition, TxnMetadata};
     let (mut bench, id, protocol) = (Bench::new(), "a".into(), TxnProtocol::EpochPerTransaction);
     let last = Producer { epoch: LAST_EPOCH, ..bench.init("a") };
@@ -326,5 +326,5 @@ fn an_end_at_the_last_epoch_allocates_a_producer_id() {
     assert_eq!(state.pending_markers.get(&decision).unwrap().marker, Producer { epoch: i16::MAX, ..last });
     let next = state.txn(&id).unwrap().producer;
     assert_eq!((next, state.allocate_producer_id()), (Producer { id: last.id + 1, epoch: 0 }, last.id + 2));
-    assert_eq!(state.check_end(claimed, Outcome::Commit, protocol), Ok((EndCheck::InProgress { same: true }, 0)));
+    assert_eq!(state.check_end(claimed, Outcome::Commit, protocol), Ok((EndTxnCheck::InProgress { same: true }, 0)));
 }

@@ -1,7 +1,7 @@
 //! How long, and within how much memory, timed-out transactions are kept.
 
 use super::*;
-use crate::txn::lost::{AbortedBy, LostStage, NoReplay, TxnRecords, replay_id};
+use crate::txn::lost::{AbortedBy, LostCommitStage, ReplayRefusal, TxnRecordRange, replay_id};
 
 type GroupOffset = (&'static str, PartitionId, Offset);
 
@@ -25,11 +25,11 @@ impl Bench {
     fn time_out_open(&mut self, id: &str, number: u64) {
         let before = self.coordinator.txn(&id.into()).unwrap().clone();
         self.decide_with(id, number, Outcome::Abort, EndCause::Timeout, &SortedMap::from([(P, Some(10))]));
-        let records = |_| TxnRecords::Between { first: 3, last: 9 };
+        let records = |_| TxnRecordRange::Between { first: 3, last: 9 };
         self.coordinator.keep_unfinished(
             &id.into(),
             &before,
-            LostStage::Aborted(AbortedBy::Timeout),
+            LostCommitStage::Aborted(AbortedBy::Timeout),
             &records,
             now(self.ms),
         );
@@ -102,7 +102,7 @@ fn what_a_restore_has_aborted_is_never_replayed() {
     assert!(!bench.commit_late("a", producer));
     assert!(bench.coordinator.was_aborted_by_restore(TxnClaim { id: &"a".into(), producer }));
     let kept = bench.coordinator.all_unfinished().next().unwrap();
-    assert_eq!(kept.txn.check_replay(true), Err(NoReplay::Restored), "T-622");
+    assert_eq!(kept.txn.check_replay(true), Err(ReplayRefusal::Restored), "T-622");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 use super::*;
 
-type SessionPartitions = super::SessionPartitions<()>;
+type SessionPartitions = super::FetchSessionParts<()>;
 
 fn included(session: &SessionPartitions, outcomes: &[FetchOutcome]) -> Vec<bool> {
     session.orders().into_iter().zip(outcomes).map(|(order, outcome)| session.must_report(order, *outcome)).collect()
@@ -26,7 +26,7 @@ fn order(session: &SessionPartitions) -> Vec<(&str, i32, i64)> {
 
 const PART: PartitionId = PartitionId(7);
 const BOUNDS: ReadBounds = ReadBounds { log_start: 5, high_watermark: 50, last_stable: 40 };
-const REPORTED: ReportedOffsets = ReportedOffsets { part: PART, bounds: BOUNDS };
+const REPORTED: LastFetchedOffsets = LastFetchedOffsets { part: PART, bounds: BOUNDS };
 
 #[test]
 fn incremental_requests_update_the_session() {
@@ -62,7 +62,7 @@ fn incremental_requests_update_the_session() {
 #[test]
 fn only_unchanged_partitions_are_omitted() {
     use FetchOutcome::{Diverged, Empty, Records, Refused};
-    let changed = |bounds| ReportedOffsets { bounds, ..REPORTED };
+    let changed = |bounds| LastFetchedOffsets { bounds, ..REPORTED };
     let lines = [
         ("the same", vec![Empty(REPORTED)], Empty(REPORTED), false),
         ("after records", vec![Records(REPORTED)], Empty(REPORTED), false),
@@ -73,7 +73,7 @@ fn only_unchanged_partitions_are_omitted() {
         (
             "another partition under the name",
             vec![Empty(REPORTED)],
-            Empty(ReportedOffsets { part: PartitionId(8), ..REPORTED }),
+            Empty(LastFetchedOffsets { part: PartitionId(8), ..REPORTED }),
             true,
         ),
         ("an error", vec![Empty(REPORTED)], Refused, true),

@@ -5,16 +5,16 @@ use crate::access::Principal;
 use crate::fetch::FetchPosition;
 use crate::fetch::session::PartitionFetch;
 
-fn session(partitions: i32) -> SessionPartitions {
+fn session(partitions: i32) -> FetchSessionParts {
     let position = FetchPosition { offset: 0, leader_epoch: -1, last_epoch: -1 };
-    SessionPartitions::of(
+    FetchSessionParts::of(
         (0..partitions)
             .map(|index| PartitionFetch { topic: crate::TopicKey::Name("t".into()), index, position, max_bytes: 1 })
             .collect(),
     )
 }
 
-fn one_more(session: &mut SessionPartitions) {
+fn one_more(session: &mut FetchSessionParts) {
     let wanted = session.partitions().next().cloned().unwrap();
     let index = i32::try_from(session.len()).unwrap();
     session.apply(vec![PartitionFetch { index, ..wanted }], []);
@@ -34,7 +34,7 @@ fn insert(sessions: &mut FetchSessionCache, partitions: i32, now_ms: i64, id: i3
     sessions.insert(Principal::anonymous(), session(partitions), now_ms, || id)
 }
 
-fn loan(sessions: &mut FetchSessionCache, id: i32, epoch: i32, now_ms: i64) -> SessionLoan {
+fn loan(sessions: &mut FetchSessionCache, id: i32, epoch: i32, now_ms: i64) -> BorrowedFetchSession {
     match sessions.begin(id, epoch, now_ms) {
         Ok(FetchKind::Incremental(loan)) => loan,
         other => panic!("{other:?}"),

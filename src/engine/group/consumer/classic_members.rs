@@ -11,7 +11,7 @@ use super::embedded::{self, EmbeddedSubscription};
 use super::member::{ConsumerMember, MemberProtocol, Subscribed, TopicSubscriber, by_topic};
 use super::{ConsumerGroup, Draft};
 use crate::catalog::Catalog;
-use crate::group::epochs::{EpochStep, GroupProtocolKind, Owed, StepContext, after};
+use crate::group::epochs::{EpochStep, GroupProtocolKind, GroupStepContext, Owed, after};
 use crate::group::join::check_session;
 use crate::group::{CONSUMER, GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, SyncReply, SyncRequest};
 use crate::{MemberClaim, MemberId, Refusal, ReplyTo, SortedSet};
@@ -23,7 +23,7 @@ impl ConsumerGroup {
         join: &JoinRequest,
         reply: ReplyTo,
         config: &GroupConfig,
-        context: StepContext<'_>,
+        context: GroupStepContext<'_>,
     ) -> EpochStep {
         let mut draft = self.draft(context);
         let joined = draft.join(join, config).unwrap_or_else(|refusal| {
@@ -34,7 +34,7 @@ impl ConsumerGroup {
         draft.finish()
     }
 
-    pub fn sync(&self, sync: &SyncRequest, reply: ReplyTo, context: StepContext<'_>) -> EpochStep {
+    pub fn sync(&self, sync: &SyncRequest, reply: ReplyTo, context: GroupStepContext<'_>) -> EpochStep {
         let mut draft = self.draft(context);
         let synced = draft.sync(sync).unwrap_or_else(SyncReply::refused);
         draft.replies.push((reply, synced.into()));
@@ -42,7 +42,12 @@ impl ConsumerGroup {
     }
 
     /// Handles the classic Heartbeat. The session is renewed even if the reply is REBALANCE_IN_PROGRESS.
-    pub(crate) fn classic_heartbeat(&self, claim: &MemberClaim, reply: ReplyTo, context: StepContext<'_>) -> EpochStep {
+    pub(crate) fn classic_heartbeat(
+        &self,
+        claim: &MemberClaim,
+        reply: ReplyTo,
+        context: GroupStepContext<'_>,
+    ) -> EpochStep {
         let mut draft = self.draft(context);
         let result = draft.visit(claim).and_then(|member| {
             let group = &draft.group;

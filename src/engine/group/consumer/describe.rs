@@ -5,13 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::member::{ConsumerMember, by_topic};
-use super::{ConsumerAssignor, ConsumerGroup, ConsumerPolicy, TopicParts};
+use super::{ConsumerAssignor, ConsumerGroup, ConsumerGroupPolicy, TopicParts};
 use crate::catalog::Catalog;
 use crate::group::{CONSUMER, GroupDescription, GroupType, MemberDescription};
 use crate::{InstanceId, MemberId, TopicName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConsumerDescription {
+pub struct ConsumerGroupDescription {
     pub state: &'static str,
     /// The group epoch, which is also the epoch of the targets.
     pub epoch: i32,
@@ -48,7 +48,7 @@ impl ConsumerGroup {
         }
     }
 
-    pub fn describe(&self, catalog: &Catalog, policy: ConsumerPolicy) -> ConsumerDescription {
+    pub fn describe(&self, catalog: &Catalog, policy: ConsumerGroupPolicy) -> ConsumerGroupDescription {
         let describe = |member: &Arc<ConsumerMember>| ConsumerMemberDescription {
             member: member.id.clone(),
             instance: member.instance.clone(),
@@ -63,11 +63,16 @@ impl ConsumerGroup {
             protocol: if member.is_classic() { GroupType::Classic } else { GroupType::Consumer },
         };
         let members = self.members.values().map(describe).collect();
-        ConsumerDescription { state: self.state_name(), epoch: self.epoch, assignor: self.assignor(policy), members }
+        ConsumerGroupDescription {
+            state: self.state_name(),
+            epoch: self.epoch,
+            assignor: self.assignor(policy),
+            members,
+        }
     }
 
     /// Describes it in the terms of a classic group, with the assignor as its protocol.
-    pub(crate) fn describe_as_classic(&self, catalog: &Catalog, policy: ConsumerPolicy) -> GroupDescription {
+    pub(crate) fn describe_as_classic(&self, catalog: &Catalog, policy: ConsumerGroupPolicy) -> GroupDescription {
         let describe = |member: &Arc<ConsumerMember>| MemberDescription {
             member: member.id.clone(),
             instance: member.instance.clone(),

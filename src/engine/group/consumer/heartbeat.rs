@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::member::{ConsumerMember, MemberProtocol, Subscribed, TopicSubscriber, by_topic};
-use super::{ConsumerAssignor, ConsumerGroup, ConsumerPolicy, Draft, MAX_NAMES, TopicParts};
+use super::{ConsumerAssignor, ConsumerGroup, ConsumerGroupPolicy, Draft, MAX_NAMES, TopicParts};
 use crate::catalog::Catalog;
 use crate::group::epochs::{
-    AWAY, EpochStep, GroupProtocolKind, HeartbeatError, HeartbeatSender, JOIN, LEAVE, StepContext,
+    AWAY, EpochStep, GroupProtocolKind, GroupStepContext, HeartbeatError, HeartbeatSender, JOIN, LEAVE,
 };
 use crate::group::{AnyGroup, GroupConfig};
 use crate::{MemberId, PartitionId, Refusal, SortedMap, SortedSet, TopicId, TopicName};
@@ -59,7 +59,7 @@ pub struct HeartbeatReply {
 
 impl HeartbeatRequest {
     /// Checks what needs no group (G-512).
-    fn check(&self, policy: ConsumerPolicy) -> Result<(), HeartbeatError> {
+    fn check(&self, policy: ConsumerGroupPolicy) -> Result<(), HeartbeatError> {
         let joins = self.sender.epoch == JOIN;
         self.sender.check()?;
         HeartbeatError::unless_any([
@@ -98,7 +98,7 @@ impl ConsumerGroup {
         group: Option<&AnyGroup>,
         request: &HeartbeatRequest,
         config: &GroupConfig,
-        context: StepContext<'_>,
+        context: GroupStepContext<'_>,
     ) -> (HeartbeatOutcome, Option<EpochStep>) {
         let epoch = request.sender.epoch;
         let draft = request.check(context.policy).and_then(|()| match group {

@@ -5,10 +5,10 @@
 use std::sync::Arc;
 
 use super::member::{ConsumerMember, MemberProtocol, Subscribed, TopicSubscriber};
-use super::{ConsumerGroup, ConsumerPolicy, Draft, ProtocolMigration, embedded};
-use crate::group::epochs::{FIRST_EPOCH, HeartbeatError, StepContext};
+use super::{ConsumerGroup, ConsumerGroupPolicy, Draft, ProtocolMigration, embedded};
+use crate::group::epochs::{FIRST_EPOCH, GroupStepContext, HeartbeatError};
 use crate::group::roster::Members;
-use crate::group::{CONSUMER, ClassicGroup, GroupConfig, RowState};
+use crate::group::{CONSUMER, ClassicGroup, GroupConfig, StoredGroupState};
 use crate::{PartitionId, Refusal, SortedSet};
 
 impl<'a> Draft<'a> {
@@ -16,7 +16,7 @@ impl<'a> Draft<'a> {
     pub(super) fn upgrading(
         classic: &ClassicGroup,
         config: &GroupConfig,
-        context: StepContext<'a>,
+        context: GroupStepContext<'a>,
     ) -> Result<Self, HeartbeatError> {
         let refused = |why: &str| {
             let message =
@@ -41,7 +41,7 @@ impl<'a> Draft<'a> {
 }
 
 /// Returns the members with the partitions that each may be consuming.
-fn converted(classic: &ClassicGroup, context: StepContext<'_>) -> Option<Vec<ConsumerMember>> {
+fn converted(classic: &ClassicGroup, context: GroupStepContext<'_>) -> Option<Vec<ConsumerMember>> {
     let epoch = classic.generation;
     let mut members = Vec::new();
     let mut claims = Vec::new();
@@ -79,20 +79,20 @@ fn converted(classic: &ClassicGroup, context: StepContext<'_>) -> Option<Vec<Con
 impl ConsumerGroup {
     /// Whether only classic members are left, and all have the group epoch. A classic group has one generation, so a
     /// member with an older epoch would be fenced and could not commit what it has processed.
-    pub(super) fn can_downgrade(&self, policy: ConsumerPolicy) -> bool {
+    pub(super) fn can_downgrade(&self, policy: ConsumerGroupPolicy) -> bool {
         policy.allows(ProtocolMigration::Downgrade)
             && !self.is_empty()
             && self.members.values().all(|member| member.is_classic() && member.epoch == self.epoch)
     }
 
     /// Returns the classic group that this one becomes, if it can. That group begins with a rebalance.
-    pub(super) fn downgraded(&self, context: StepContext<'_>) -> Option<ClassicGroup> {
+    pub(super) fn downgraded(&self, context: GroupStepContext<'_>) -> Option<ClassicGroup> {
         let leader = self.members.keys().next().filter(|_| self.can_downgrade(context.policy))?.clone();
         let classic = |(order, member): (u64, &Arc<ConsumerMember>)| {
             (member.id.clone(), Arc::new(member.to_classic(order, member.embedded_assignment(context.catalog))))
         };
         let members: Members = (0..).zip(self.members.values()).map(classic).collect();
-        let state = RowState::Stable { leader, protocol: Arc::from(""), members: Arc::new(members) };
+        let state = StoredGroupState::Stable { leader, protocol: Arc::from(""), members: Arc::new(members) };
         Some(ClassicGroup::restored(self.classic_row(state), context.now))
     }
 }

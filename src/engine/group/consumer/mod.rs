@@ -25,7 +25,7 @@ use super::epochs::{self, EpochGroup, EpochStep, GroupProtocolKind};
 use crate::{Now, PartitionId, SortedSet};
 
 pub use assignors::ConsumerAssignor;
-pub use describe::{ConsumerDescription, ConsumerMemberDescription};
+pub use describe::{ConsumerGroupDescription, ConsumerMemberDescription};
 pub(super) use embedded::encode_assignment;
 pub use heartbeat::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics};
 pub(super) use member::by_topic;
@@ -39,7 +39,7 @@ use member::{ConsumerMember, MemberProtocol, Subscribed};
 /// The most topics that a member may name. The coordinator looks all of them up for each assignment.
 pub(super) const MAX_NAMES: usize = 10_000;
 
-/// A group of the consumer protocol. Its own methods, and those of its `GroupDraft`, are grouped by job:
+/// A group of the consumer protocol. Its own methods, and those of its `UncommittedGroup`, are grouped by job:
 ///
 /// - `heartbeat.rs`: ConsumerGroupHeartbeat, with which a member joins, subscribes and leaves.
 /// - `reconcile.rs`: new targets from `assignors.rs`, and which partitions are free.
@@ -48,11 +48,11 @@ pub(super) const MAX_NAMES: usize = 10_000;
 /// - `migration.rs`: the conversion from and to a classic group.
 /// - `describe.rs` and `rows.rs`: the views for operators, and the stored format.
 pub type ConsumerGroup = EpochGroup<TopicSubscriber>;
-type Draft<'a> = epochs::GroupDraft<'a, TopicSubscriber>;
+type Draft<'a> = epochs::UncommittedGroup<'a, TopicSubscriber>;
 
 /// What the broker's settings allow all groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct ConsumerPolicy {
+pub struct ConsumerGroupPolicy {
     /// It is used unless more members ask for another.
     pub assignor: ConsumerAssignor,
     pub has_no_other_assignor: bool,
@@ -69,7 +69,7 @@ pub enum ProtocolMigration {
     Disabled,
 }
 
-impl ConsumerPolicy {
+impl ConsumerGroupPolicy {
     fn offers(self, assignor: ConsumerAssignor) -> bool {
         assignor == self.assignor || !self.has_no_other_assignor
     }

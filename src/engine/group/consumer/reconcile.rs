@@ -1,14 +1,14 @@
 //! Computes the targets, and moves a member toward its own (G-521 to G-533).
 
 use super::member::ConsumerMember;
-use super::{ConsumerAssignor, ConsumerGroup, ConsumerPolicy, Draft};
+use super::{ConsumerAssignor, ConsumerGroup, ConsumerGroupPolicy, Draft};
 use crate::group::epochs::Held;
 use crate::known_bugs::{Bug, is_in};
 use crate::{MemberId, PartitionId, SortedSet};
 
 impl ConsumerGroup {
     /// Returns the assignor that most members ask for (G-524).
-    pub(super) fn assignor(&self, policy: ConsumerPolicy) -> ConsumerAssignor {
+    pub(super) fn assignor(&self, policy: ConsumerGroupPolicy) -> ConsumerAssignor {
         let votes = |assignor| self.members.values().filter(|member| member.vote() == Some(assignor)).count();
         let wins = |other: &ConsumerAssignor| policy.offers(*other) && votes(*other) > votes(policy.assignor);
         [ConsumerAssignor::Uniform, ConsumerAssignor::Range].into_iter().find(wins).unwrap_or(policy.assignor)

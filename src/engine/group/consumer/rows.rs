@@ -16,7 +16,7 @@ use super::{ConsumerAssignor, ConsumerGroup};
 use crate::catalog::Catalog;
 use crate::fields::{RowReader, RowWriter};
 use crate::group::GroupRow;
-use crate::group::epochs::{Held, RowChanges};
+use crate::group::epochs::{Held, MemberRowChanges};
 use crate::group::row::{protocols, put_protocols};
 use crate::group::streams::StreamsRow;
 use crate::{InstanceId, MemberId, Now, PartitionId, SortedSet, TopicName};
@@ -41,7 +41,7 @@ enum Content {
 
 impl ConsumerGroup {
     /// Either is `None` if the group is not of this type then.
-    pub(crate) fn changed_rows(before: Option<&Self>, after: Option<&Self>) -> RowChanges {
+    pub(crate) fn changed_rows(before: Option<&Self>, after: Option<&Self>) -> MemberRowChanges {
         let mut rows = Self::changed_members(before, after, encode);
         let epoch = after.map(Self::epoch);
         if before.map(Self::epoch) != epoch {

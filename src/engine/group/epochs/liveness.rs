@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{AWAY, EpochGroup, EpochMember, EpochStep, GroupDraft, GroupProtocolKind, StepContext};
+use super::{AWAY, EpochGroup, EpochMember, EpochStep, GroupProtocolKind, GroupStepContext, UncommittedGroup};
 use crate::group::{AwaitedMember, Deadlines, DepartureReason, GroupWait, MemberDeparture, MemberWait};
 use crate::shared_map::SharedMap;
 use crate::{MemberId, Now};
@@ -111,7 +111,7 @@ impl<K: GroupProtocolKind> EpochGroup<K> {
     }
 
     /// Removes the members that have missed a deadline, or returns `None`.
-    pub fn expire(&self, context: StepContext<'_>) -> Option<EpochStep> {
+    pub fn expire(&self, context: GroupStepContext<'_>) -> Option<EpochStep> {
         let mut draft = self.draft(context);
         for (id, presence) in self.presences.by_id.iter() {
             let (until_ms, reason) = presence.deadline();
@@ -123,7 +123,7 @@ impl<K: GroupProtocolKind> EpochGroup<K> {
     }
 }
 
-impl<K: GroupProtocolKind> GroupDraft<'_, K> {
+impl<K: GroupProtocolKind> UncommittedGroup<'_, K> {
     pub(in crate::group) fn renew_session(&mut self, id: &MemberId, session_timeout_ms: i32) {
         let until_ms = after(self.context.now, session_timeout_ms);
         self.group.presences.update(id, |presence| presence.session_until_ms = until_ms);

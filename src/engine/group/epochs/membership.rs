@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{AWAY, EpochGroup, EpochMember, EpochStep, GroupDraft, GroupProtocolKind, StepContext};
+use super::{AWAY, EpochGroup, EpochMember, EpochStep, GroupProtocolKind, GroupStepContext, UncommittedGroup};
 use crate::group::{AnyGroup, DepartureReason, GroupReply, LeaveReply, LeavingMember};
 use crate::{InstanceId, MemberId, Now, Refusal, ReplyTo, SortedMap, SortedSet};
 
@@ -92,7 +92,7 @@ impl HeartbeatSender {
 
 impl<K: GroupProtocolKind> EpochGroup<K> {
     /// Handles LeaveGroup, with which an administrator can remove members of any protocol (G-457).
-    pub fn leave(&self, leaving: &[LeavingMember], reply: ReplyTo, context: StepContext<'_>) -> EpochStep {
+    pub fn leave(&self, leaving: &[LeavingMember], reply: ReplyTo, context: GroupStepContext<'_>) -> EpochStep {
         let mut draft = self.draft(context);
         let mut left = Vec::new();
         // A request may list very many instance ids, so the members are not searched for each.
@@ -128,7 +128,7 @@ impl<K: GroupProtocolKind> EpochGroup<K> {
     }
 }
 
-impl<K: GroupProtocolKind> GroupDraft<'_, K> {
+impl<K: GroupProtocolKind> UncommittedGroup<'_, K> {
     /// Returns the member that a heartbeat continues, or `None` if it adds one. `owned` is what it reports, and `limit`
     /// names the setting for `max_size`.
     pub(in crate::group) fn identify(

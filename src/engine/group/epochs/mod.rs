@@ -28,7 +28,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::consumer::ConsumerPolicy;
+use super::consumer::ConsumerGroupPolicy;
 use super::describe::are_frequent;
 use super::{AnyGroup, GroupReply, MemberDeparture};
 use crate::catalog::Catalog;
@@ -41,7 +41,7 @@ pub use member::EpochMember;
 pub(super) use member::{AWAY, Held};
 pub(super) use membership::{FIRST_EPOCH, JOIN, LEAVE};
 pub use membership::{HeartbeatError, HeartbeatSender};
-pub use rows::RowChanges;
+pub use rows::MemberRowChanges;
 
 use liveness::Presences;
 
@@ -72,15 +72,15 @@ pub trait GroupProtocolKind: Debug + Clone + Eq + Default {
     }
 
     /// Computes the targets, and returns whether one has changed.
-    fn assign(draft: &mut GroupDraft<'_, Self>) -> bool;
+    fn assign(draft: &mut UncommittedGroup<'_, Self>) -> bool;
 
     /// Ends a step that may have removed members.
-    fn finish_removals(draft: GroupDraft<'_, Self>) -> EpochStep;
+    fn finish_removals(draft: UncommittedGroup<'_, Self>) -> EpochStep;
 }
 
 /// A group whose members have epochs. It is cheap to clone, because members are shared and copied when they change.
 ///
-/// The methods for both types, and those of the [`GroupDraft`] that makes the changes, are grouped by job:
+/// The methods for both types, and those of the [`UncommittedGroup`] that makes the changes, are grouped by job:
 ///
 /// - `membership.rs`: who may join, stay and leave.
 /// - `reconcile.rs`: new epochs, and a member's way to its target.
@@ -101,7 +101,7 @@ pub struct EpochGroup<K: GroupProtocolKind> {
     derived_bytes: usize,
     /// How many members have other items than their target.
     off_target: usize,
-    /// The [`StepContext::revision`] that the targets were computed for. Not stored.
+    /// The [`GroupStepContext::revision`] that the targets were computed for. Not stored.
     pub(super) assigned_at: Option<u64>,
     /// When the three newest rebalances began, the oldest first, in monotonic milliseconds. Not stored.
     rebalances: [Option<i64>; 3],
@@ -111,11 +111,11 @@ pub struct EpochGroup<K: GroupProtocolKind> {
 
 /// What a step needs to know besides its group.
 #[derive(Debug, Clone, Copy)]
-pub struct StepContext<'a> {
+pub struct GroupStepContext<'a> {
     pub catalog: &'a Catalog,
     /// A number that changes whenever topics or ACLs do.
     pub revision: u64,
-    pub policy: ConsumerPolicy,
+    pub policy: ConsumerGroupPolicy,
     pub now: Now,
 }
 
@@ -131,11 +131,11 @@ pub struct EpochStep {
 }
 
 /// A step in the making. Dropping it changes nothing.
-pub struct GroupDraft<'a, K: GroupProtocolKind> {
+pub struct UncommittedGroup<'a, K: GroupProtocolKind> {
     pub(super) group: EpochGroup<K>,
     /// The group's memory when the step began.
     bytes_before: usize,
-    pub(super) context: StepContext<'a>,
+    pub(super) context: GroupStepContext<'a>,
     pub(super) replies: Vec<(ReplyTo, GroupReply)>,
     pub(super) departures: Vec<MemberDeparture>,
 }
@@ -189,8 +189,8 @@ impl<K: GroupProtocolKind> EpochGroup<K> {
         self.stated_bytes.saturating_add(K::common_bytes(&self.common))
     }
 
-    pub(super) fn draft<'a>(&self, context: StepContext<'a>) -> GroupDraft<'a, K> {
-        GroupDraft {
+    pub(super) fn draft<'a>(&self, context: GroupStepContext<'a>) -> UncommittedGroup<'a, K> {
+        UncommittedGroup {
             group: self.clone(),
             bytes_before: self.bytes(),
             context,

@@ -1,6 +1,6 @@
 //! Begins epochs, and moves a member toward its target (G-521 to G-533).
 
-use super::{EpochGroup, EpochMember, GroupDraft, GroupProtocolKind, Held};
+use super::{EpochGroup, EpochMember, GroupProtocolKind, Held, UncommittedGroup};
 use crate::{Now, SortedSet};
 
 impl<K: GroupProtocolKind> EpochGroup<K> {
@@ -36,7 +36,7 @@ fn owns_any<Item: Ord>(items: &Held<Item>, owned: Option<&SortedSet<Item>>) -> b
     items.keys().any(|item| owned.is_none_or(|owned| owned.contains(item)))
 }
 
-impl<K: GroupProtocolKind> GroupDraft<'_, K> {
+impl<K: GroupProtocolKind> UncommittedGroup<'_, K> {
     /// Begins a new epoch, because members or what they ask for have changed (G-522).
     pub(in crate::group) fn raise_epoch(&mut self) {
         K::assign(self);

@@ -8,32 +8,34 @@
 use std::sync::Arc;
 
 use super::{EpochGroup, EpochMember, GroupProtocolKind};
-use crate::group::{CONSUMER, ClassicGroup, GroupRow, RowState};
+use crate::group::{CONSUMER, ClassicGroup, GroupRow, StoredGroupState};
 use crate::shared_map::SharedMap;
 use crate::{MemberId, Now};
 
 /// The member rows to write (`Some`) or delete (`None`).
-pub type RowChanges = Vec<(MemberId, Option<Vec<u8>>)>;
+pub type MemberRowChanges = Vec<(MemberId, Option<Vec<u8>>)>;
 
 impl<K: GroupProtocolKind> EpochGroup<K> {
     /// Returns the group's own row. While it has members, an earlier release must not expire its offsets.
     pub fn row(&self) -> GroupRow {
-        self.classic_row(RowState::Empty { since_ms: if self.is_empty() { self.empty_since_ms } else { i64::MAX } })
+        self.classic_row(StoredGroupState::Empty {
+            since_ms: if self.is_empty() { self.empty_since_ms } else { i64::MAX },
+        })
     }
 
-    pub(in crate::group) fn classic_row(&self, state: RowState) -> GroupRow {
+    pub(in crate::group) fn classic_row(&self, state: StoredGroupState) -> GroupRow {
         GroupRow { generation: self.epoch, protocol_type: Some(Arc::from(CONSUMER)), state }
     }
 
     /// Returns the classic group that a JoinGroup finds in place of this one if it has no members.
     pub(crate) fn vacated(&self, now: Now) -> Option<ClassicGroup> {
-        let state = RowState::Empty { since_ms: self.empty_since_ms };
+        let state = StoredGroupState::Empty { since_ms: self.empty_since_ms };
         self.is_empty().then(|| ClassicGroup::restored(self.classic_row(state), now))
     }
 
     /// Returns the group of this row, without its members.
     pub(in crate::group) fn of_row(row: &GroupRow, now: Now) -> Option<Self> {
-        let RowState::Empty { since_ms } = row.state else { return None };
+        let StoredGroupState::Empty { since_ms } = row.state else { return None };
         Some(Self { empty_since_ms: since_ms, ..Self::new(row.generation, now) })
     }
 
@@ -42,7 +44,7 @@ impl<K: GroupProtocolKind> EpochGroup<K> {
         before: Option<&Self>,
         after: Option<&Self>,
         encode: fn(&EpochMember<K>) -> Vec<u8>,
-    ) -> RowChanges {
+    ) -> MemberRowChanges {
         let none = SharedMap::default();
         let [old, new] = [before, after].map(|group| group.map_or(&none, |group| &group.members));
         let removed = old.unshared(new).filter(|(id, _)| !new.contains_key(id)).map(|(id, _)| (id.clone(), None));

@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::{DeadRun, GiveUpCause};
+use super::{DeadLetterRange, GiveUpCause};
 use crate::batch::HEADER_BYTES;
-use crate::batch::build::RecordToWrite;
-use crate::batch::check::KeyRule;
+use crate::batch::build::UnencodedRecord;
+use crate::batch::check::KeyRequirement;
 use crate::batch::contents::{BatchContents, StoredRecord};
 use crate::catalog::{Catalog, Topic};
 use crate::log::epochs::topic_id_text;
@@ -32,7 +32,7 @@ const FRAMING_BYTES: usize = 72;
 
 /// The configs of a group that names a dead-letter topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LetterConfig {
+pub struct DeadLetterConfig {
     pub topic: String,
     /// Whether a letter has the key and value of its record.
     pub copies: bool,
@@ -40,7 +40,7 @@ pub struct LetterConfig {
 
 /// Why records that were given up reach no topic.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NoTopic {
+pub enum NoDeadLetterTopic {
     #[error("the group has no {TOPIC_CONFIG}")]
     NotNamed,
     #[error("the name of the topic {0:?} does not begin with {1:?} (groups.dead_letter_prefix)")]
@@ -51,13 +51,13 @@ pub enum NoTopic {
     NotEnabled(String),
 }
 
-impl LetterConfig {
-    pub fn topic<'a>(&self, catalog: &'a Catalog, prefix: &str) -> Result<&'a Arc<Topic>, NoTopic> {
+impl DeadLetterConfig {
+    pub fn topic<'a>(&self, catalog: &'a Catalog, prefix: &str) -> Result<&'a Arc<Topic>, NoDeadLetterTopic> {
         if !self.topic.starts_with(prefix) {
-            return Err(NoTopic::WrongPrefix(self.topic.clone(), prefix.to_owned()));
+            return Err(NoDeadLetterTopic::WrongPrefix(self.topic.clone(), prefix.to_owned()));
         }
-        let topic = catalog.topic(&self.topic).ok_or_else(|| NoTopic::Missing(self.topic.clone()))?;
-        if takes_letters(topic) { Ok(topic) } else { Err(NoTopic::NotEnabled(self.topic.clone())) }
+        let topic = catalog.topic(&self.topic).ok_or_else(|| NoDeadLetterTopic::Missing(self.topic.clone()))?;
+        if takes_letters(topic) { Ok(topic) } else { Err(NoDeadLetterTopic::NotEnabled(self.topic.clone())) }
     }
 }
 
@@ -70,7 +70,7 @@ pub const REDRIVE_SUFFIX: &str = ".redrive";
 
 /// The group and the partition whose records were given up.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LetterOrigin {
+pub struct DeadLetterOrigin {
     pub group: GroupId,
     pub topic: TopicName,
     pub topic_id: TopicId,
@@ -84,30 +84,30 @@ pub fn stand_in_key(group: &str, topic: &str, partition: i32, offset: Offset) ->
 
 /// What a batch of letters must be like.
 #[derive(Debug, Clone, Copy)]
-pub struct LetterEnvelope {
+pub struct DeadLetterBatchRules {
     pub max_bytes: usize,
-    pub keys: KeyRule,
+    pub keys: KeyRequirement,
     /// Set for a batch that may be in the log already. It must have the same number of records again.
     pub is_repeated: bool,
 }
 
 /// A batch of letters while their records are being read.
 #[derive(Debug)]
-pub struct LetterPacker {
-    pub origin: LetterOrigin,
-    envelope: LetterEnvelope,
+pub struct DeadLetterBatcher {
+    pub origin: DeadLetterOrigin,
+    envelope: DeadLetterBatchRules,
     waiting: VecDeque<(Offset, i16, GiveUpCause)>,
     bytes: usize,
     /// The records that `letters` stand for.
-    pub runs: Vec<DeadRun>,
-    pub letters: Vec<RecordToWrite>,
+    pub runs: Vec<DeadLetterRange>,
+    pub letters: Vec<UnencodedRecord>,
     /// How many letters have only headers.
     pub bare: usize,
 }
 
-impl LetterPacker {
-    pub fn new(origin: LetterOrigin, runs: &[DeadRun], envelope: LetterEnvelope) -> Self {
-        let each = |run: &DeadRun| run.offsets.clone().zip(std::iter::repeat((run.deliveries, run.cause)));
+impl DeadLetterBatcher {
+    pub fn new(origin: DeadLetterOrigin, runs: &[DeadLetterRange], envelope: DeadLetterBatchRules) -> Self {
+        let each = |run: &DeadLetterRange| run.offsets.clone().zip(std::iter::repeat((run.deliveries, run.cause)));
         let waiting = runs.iter().flat_map(each).map(|(offset, (deliveries, cause))| (offset, deliveries, cause));
         let (runs, letters) = Default::default();
         Self { origin, envelope, waiting: waiting.collect(), bytes: HEADER_BYTES, runs, letters, bare: 0 }
@@ -135,9 +135,9 @@ impl LetterPacker {
     /// A record that is too large for the topic gets a letter without a copy, as in Kafka.
     fn add(&mut self, original: Option<&StoredRecord<'_>>) {
         let Some((offset, deliveries, cause)) = self.waiting.pop_front() else { return };
-        let LetterEnvelope { max_bytes, keys, is_repeated } = self.envelope;
+        let DeadLetterBatchRules { max_bytes, keys, is_repeated } = self.envelope;
         let headers = self.headers(offset, deliveries, cause);
-        let stand_in = (keys == KeyRule::Needed).then(|| {
+        let stand_in = (keys == KeyRequirement::Needed).then(|| {
             stand_in_key(self.origin.group.as_str(), self.origin.topic.as_str(), self.origin.partition, offset)
         });
         let texts = headers.iter().flat_map(|(name, value)| [Some(name), value.as_ref()]).chain([stand_in.as_ref()]);
@@ -153,9 +153,9 @@ impl LetterPacker {
         }
         let key = copied.and_then(|record| record.key).map(<[u8]>::to_vec).or(stand_in);
         let value = copied.and_then(|record| record.value).map(<[u8]>::to_vec);
-        self.letters.push(RecordToWrite { key, value, headers, timestamp_ms: None });
+        self.letters.push(UnencodedRecord { key, value, headers, timestamp_ms: None });
         self.bare = self.bare.saturating_add(copied.is_none().into());
-        DeadRun { offsets: offset..offset.saturating_add(1), deliveries, cause }.push(&mut self.runs);
+        DeadLetterRange { offsets: offset..offset.saturating_add(1), deliveries, cause }.push(&mut self.runs);
     }
 
     /// The messages are Kafka's, because applications tell the causes apart by them.

@@ -32,10 +32,12 @@ use crate::{MemberId, Now, Refusal, SortedSet, TopicId, TopicName};
 
 pub use acknowledgment::{AckBatch, AckType};
 pub use offer::{ShareOffer, bytes_to_send};
-pub use session::{ParkedShareFetch, SessionEpoch, SessionKey, SessionView, ShareFetchTicket, ShareSession};
+pub use session::{
+    ParkedShareFetch, ShareFetchTicket, ShareSession, ShareSessionEpoch, ShareSessionKey, ShareSessionView,
+};
 pub use window::{
-    AcquireAllowance, AcquiredRange, AcquisitionLock, DeadRun, DeliveryTally, GiveUpCause, GiveUpFate, GivenUp,
-    PendingBatch, SharePosition, ShareWindow, WindowRow, WindowView,
+    AcquireAllowance, AcquiredRange, AcquisitionLock, DeadLetterRange, DeliveryTally, GiveUpCause, GiveUpFate,
+    GivenUpCounts, PendingDeadLetters, SharePosition, ShareWindow, ShareWindowRow, ShareWindowView,
 };
 
 /// The protocol type that ListGroups reports.

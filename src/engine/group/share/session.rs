@@ -7,7 +7,7 @@ use crate::group::GroupSettings;
 use crate::{GroupId, MemberId, PartitionId, ReplyTo};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct SessionKey {
+pub struct ShareSessionKey {
     pub group: GroupId,
     pub member: MemberId,
 }
@@ -15,20 +15,20 @@ pub struct SessionKey {
 /// One ShareFetch. It loses the session to the member's next request, which may come on another connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShareFetchTicket {
-    pub key: SessionKey,
+    pub key: ShareSessionKey,
     pub number: u64,
 }
 
 /// What a request does to its session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SessionEpoch {
+pub enum ShareSessionEpoch {
     /// Replaces the member's session, if it has one.
     Open,
     Continue(i32),
     Close,
 }
 
-impl SessionEpoch {
+impl ShareSessionEpoch {
     pub fn of(epoch: i32) -> Self {
         match epoch {
             0 => Self::Open,
@@ -56,18 +56,18 @@ pub struct ShareSession {
 pub struct ParkedShareFetch {
     pub to: ReplyTo,
     /// The view in which it found no records.
-    pub seen: Arc<SessionView>,
+    pub seen: Arc<ShareSessionView>,
 }
 
 /// Where a session can look for records.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SessionView {
+pub struct ShareSessionView {
     pub settings: GroupSettings,
     /// In ascending order.
     pub positions: Vec<(PartitionId, SharePosition)>,
 }
 
-impl SessionView {
+impl ShareSessionView {
     pub fn position(&self, part: PartitionId) -> Option<SharePosition> {
         let at = self.positions.binary_search_by_key(&part, |(part, _)| *part).ok()?;
         self.positions.get(at).map(|(_, position)| *position)

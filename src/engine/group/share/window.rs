@@ -19,8 +19,8 @@ use crate::group::GroupSettings;
 use crate::known_bugs::{Bug, is_in};
 use crate::{MemberId, Now, Offset, Refusal, SortedMap};
 
-pub use dead::{DeadRun, GiveUpCause, GiveUpFate, GivenUp, PendingBatch};
-pub use view::{AcquisitionLock, WindowView};
+pub use dead::{DeadLetterRange, GiveUpCause, GiveUpFate, GivenUpCounts, PendingDeadLetters};
+pub use view::{AcquisitionLock, ShareWindowView};
 
 /// All records below the window are done, and none above it was ever delivered. Its first record is not done.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct ShareWindow {
     end: Offset,
     /// When the window was last stored.
     at_wall_ms: i64,
-    given_up: Arc<GivenUp>,
+    given_up: Arc<GivenUpCounts>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,14 +69,14 @@ impl RecordState {
 
 /// The stored part of a window. Locks are not stored, so a delivery that a restart interrupts does not count.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct WindowRow {
+pub struct ShareWindowRow {
     /// The first offset of each run, with its number of finished deliveries, or `None` if it is done.
     pub runs: Vec<(Offset, Option<i16>)>,
     pub end: Offset,
     pub at_wall_ms: i64,
     /// These records count as unfinished in `runs`, so a release without dead letters delivers them again.
-    pub dead: Vec<DeadRun>,
-    pub given_up: Arc<GivenUp>,
+    pub dead: Vec<DeadLetterRange>,
+    pub given_up: Arc<GivenUpCounts>,
 }
 
 /// Where a member can look for records in a partition.
@@ -141,7 +141,7 @@ impl ShareWindow {
         Self { runs: SortedMap::new(), end: start, at_wall_ms: 0, given_up: Arc::default() }
     }
 
-    pub fn from_row(row: WindowRow) -> Self {
+    pub fn from_row(row: ShareWindowRow) -> Self {
         let state = |count: Option<i16>| count.map_or(SKIPPED, |deliveries| RecordState::Available { deliveries });
         let runs = row.runs.into_iter().map(|(first, count)| (first, state(count))).collect();
         let mut window = Self { runs, end: row.end, at_wall_ms: row.at_wall_ms, given_up: row.given_up };
@@ -151,7 +151,7 @@ impl ShareWindow {
     }
 
     /// Returns the row to store, and remembers the time.
-    pub fn store(&mut self, now: Now) -> WindowRow {
+    pub fn store(&mut self, now: Now) -> ShareWindowRow {
         self.at_wall_ms = now.wall_ms;
         let count = |state: &RecordState| match state {
             RecordState::Dead { .. } if is_in(Bug::DeadRecordsStoredAsDone) => None,
@@ -166,7 +166,7 @@ impl ShareWindow {
         if is_in(Bug::PendingBatchNotStored) {
             Arc::make_mut(&mut given_up).pending_batch = None;
         }
-        WindowRow { runs, end: self.end, at_wall_ms: self.at_wall_ms, dead, given_up }
+        ShareWindowRow { runs, end: self.end, at_wall_ms: self.at_wall_ms, dead, given_up }
     }
 
     /// Returns the share-partition start offset.

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::views::TaskLists;
 use super::{
-    AssignedTask, Draft, NotReady, QueryEndpoint, StreamThread, StreamsApplication, StreamsGroup, StreamsMember,
-    StreamsTask, TaskIds, TaskRole, Topology,
+    AssignedTask, Draft, QueryEndpoint, StreamThread, StreamsApplication, StreamsGroup, StreamsMember, StreamsTask,
+    TaskIds, TaskRole, Topology, TopologyNotReady,
 };
 use crate::catalog::CreateTopic;
 use crate::group::epochs::{
-    AWAY, EpochStep, GroupProtocolKind, HeartbeatError, HeartbeatSender, JOIN, LEAVE, StepContext, after,
+    AWAY, EpochStep, GroupProtocolKind, GroupStepContext, HeartbeatError, HeartbeatSender, JOIN, LEAVE, after,
 };
 use crate::group::{AnyGroup, StreamsSettings};
 use crate::{Refusal, SortedMap, SortedSet};
@@ -118,7 +118,7 @@ impl StreamsGroup {
         group: Option<&AnyGroup>,
         request: &StreamsRequest,
         settings: StreamsSettings,
-        context: StepContext<'_>,
+        context: GroupStepContext<'_>,
     ) -> (StreamsOutcome, Option<EpochStep>) {
         let draft = request.check().and_then(|()| match group.and_then(AnyGroup::streams) {
             Some(group) => Ok(group.draft(context)),
@@ -310,7 +310,7 @@ impl Draft<'_> {
         }
         if let Some(why) = &layout.not_ready {
             let detail = match (why, creation) {
-                (NotReady::MissingInternalTopics(_), TopicCreation::Tried(Some(failure))) => {
+                (TopologyNotReady::MissingInternalTopics(_), TopicCreation::Tried(Some(failure))) => {
                     format!("{why} {}", failure.why)
                 }
                 (_, _) => why.to_string(),

@@ -20,11 +20,11 @@ pub struct TaskLayout {
     inputs: Vec<Vec<(TopicName, i32)>>,
     /// The number of tasks of each subtopology. It is empty unless the group is ready.
     tasks: Vec<i32>,
-    pub not_ready: Option<NotReady>,
+    pub not_ready: Option<TopologyNotReady>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum NotReady {
+pub enum TopologyNotReady {
     MissingSources(SortedSet<TopicName>),
     WrongPartitions(String),
     MissingInternalTopics(SortedSet<TopicName>),
@@ -39,7 +39,7 @@ enum Rule {
     Old,
 }
 
-impl NotReady {
+impl TopologyNotReady {
     /// The values of the metric's label.
     pub const REASONS: [&str; 3] = ["missing_source_topics", "wrong_partitions", "missing_internal_topics"];
 
@@ -63,7 +63,7 @@ impl NotReady {
     }
 }
 
-impl fmt::Display for NotReady {
+impl fmt::Display for TopologyNotReady {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (kind, names) = match self {
             Self::MissingSources(names) => ("Source", names),
@@ -96,7 +96,7 @@ impl TaskLayout {
     }
 
     fn has_wrong_partitions(&self) -> bool {
-        matches!(self.not_ready, Some(NotReady::WrongPartitions(_)))
+        matches!(self.not_ready, Some(TopologyNotReady::WrongPartitions(_)))
     }
 
     fn by(rule: Rule, order: &[usize], topology: &Topology, catalog: &Catalog) -> Self {
@@ -114,20 +114,20 @@ impl TaskLayout {
     }
 
     /// An internal topic is never grown, because that would move its keys.
-    fn check_internal_topics(&self, catalog: &Catalog) -> Result<(), NotReady> {
+    fn check_internal_topics(&self, catalog: &Catalog) -> Result<(), TopologyNotReady> {
         let mut missing = SortedSet::new();
         for (name, wanted) in &self.partitions {
             match catalog.topic(name.as_str()).map(|topic| topic.partition_count()) {
                 None => _ = missing.insert(name.clone()),
                 Some(found) if found != *wanted => {
-                    return Err(NotReady::WrongPartitions(format!(
+                    return Err(TopologyNotReady::WrongPartitions(format!(
                         "The internal topic {name} has {found} partitions instead of {wanted}. Reset the application."
                     )));
                 }
                 Some(_) => {}
             }
         }
-        if missing.is_empty() { Ok(()) } else { Err(NotReady::MissingInternalTopics(missing)) }
+        if missing.is_empty() { Ok(()) } else { Err(TopologyNotReady::MissingInternalTopics(missing)) }
     }
 
     pub fn partitions_of(&self, topic: &TopicName) -> Option<i32> {
@@ -153,7 +153,7 @@ impl TaskLayout {
 
     /// Returns the requests that create the missing internal topics.
     pub(super) fn creations(&self, topology: &Topology) -> Vec<CreateTopic> {
-        let Some(NotReady::MissingInternalTopics(missing)) = &self.not_ready else { return Vec::new() };
+        let Some(TopologyNotReady::MissingInternalTopics(missing)) = &self.not_ready else { return Vec::new() };
         let internal = topology.subtopologies.iter().flat_map(|it| it.repartition_sources.iter().chain(&it.changelogs));
         let by_name: SortedMap<&TopicName, &InternalTopic> = internal.map(|topic| (&topic.name, topic)).collect();
         let creation = |topic: &&InternalTopic| CreateTopic {
@@ -182,7 +182,7 @@ fn wanted_partitions(
     order: &[usize],
     topology: &Topology,
     catalog: &Catalog,
-) -> Result<SortedMap<TopicName, i32>, NotReady> {
+) -> Result<SortedMap<TopicName, i32>, TopologyNotReady> {
     let mut partitions = SortedMap::new();
     let mut missing = SortedSet::new();
     for name in topology.subtopologies.iter().flat_map(|subtopology| &subtopology.sources) {
@@ -192,7 +192,7 @@ fn wanted_partitions(
         }
     }
     if !missing.is_empty() {
-        return Err(NotReady::MissingSources(missing));
+        return Err(TopologyNotReady::MissingSources(missing));
     }
     let stated = topology.repartition_topics().filter(|topic| topic.partitions > 0);
     partitions.extend(stated.clone().map(|topic| (topic.name.clone(), topic.partitions)));
@@ -222,7 +222,7 @@ fn wanted_partitions(
             // A table's source can be its own changelog.
             if let Some(count) = partitions.get(name) {
                 if *count < tasks {
-                    return Err(NotReady::WrongPartitions(format!(
+                    return Err(TopologyNotReady::WrongPartitions(format!(
                         "The topic {name} is the changelog of {tasks} tasks, but has {count} partitions."
                     )));
                 }
@@ -244,7 +244,7 @@ fn copartition(
     binding: &[&InternalTopic],
     catalog: &Catalog,
     partitions: &mut SortedMap<TopicName, i32>,
-) -> Result<(), NotReady> {
+) -> Result<(), TopologyNotReady> {
     let sources = at_indexes(&subtopology.sources, &group.sources);
     let internal = at_indexes(&subtopology.repartition_sources, &group.repartition_sources);
     let binding = if group.sources.is_empty() && !group.repartition_sources.is_empty() { binding } else { &[] };
@@ -255,7 +255,7 @@ fn copartition(
     if let Some((one, count)) = first
         && let Some((other, differing)) = fixed.find(|(_, other)| *other != count)
     {
-        return Err(NotReady::WrongPartitions(format!(
+        return Err(TopologyNotReady::WrongPartitions(format!(
             "A join needs the topics {one} and {other} to agree, but they have {count} and {differing} partitions."
         )));
     }

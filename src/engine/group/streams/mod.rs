@@ -32,7 +32,7 @@ use crate::{InstanceId, MemberClaim, MemberId, Now, PartitionId, Refusal, Sorted
 pub use heartbeat::{
     CreationFailure, OwnedTasks, StreamsOutcome, StreamsReply, StreamsRequest, StreamsStatus, TaskOffset, TopicCreation,
 };
-pub use layout::{NotReady, TaskLayout};
+pub use layout::{TaskLayout, TopologyNotReady};
 pub use rows::StreamsRow;
 pub use topology::{CopartitionedTopics, InternalTopic, StatedTopology, Subtopology, Topology};
 pub use views::{EndpointPartitions, TaskCounts, TaskIds, TaskLists, changelog_lag};
@@ -44,7 +44,7 @@ pub const ASSIGNOR: &str = "sticky";
 
 pub type StreamsGroup = EpochGroup<StreamThread>;
 pub type StreamsMember = EpochMember<StreamThread>;
-type Draft<'a> = epochs::GroupDraft<'a, StreamThread>;
+type Draft<'a> = epochs::UncommittedGroup<'a, StreamThread>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StreamsTask {

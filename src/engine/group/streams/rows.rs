@@ -24,7 +24,7 @@ use super::{
 use crate::fields::{RowReader, RowWriter};
 use crate::group::GroupRow;
 use crate::group::consumer::wrapped;
-use crate::group::epochs::{Held, RowChanges};
+use crate::group::epochs::{Held, MemberRowChanges};
 use crate::{InstanceId, MemberId, Now, TopicName};
 
 const VERSION: u8 = 1;
@@ -59,9 +59,9 @@ impl StreamsGroup {
     }
 
     /// Either is `None` if the group is not of this type then.
-    pub(crate) fn changed_rows(before: Option<&Self>, after: Option<&Self>) -> RowChanges {
+    pub(crate) fn changed_rows(before: Option<&Self>, after: Option<&Self>) -> MemberRowChanges {
         let members = Self::changed_members(before, after, encode_member).into_iter();
-        let mut rows: RowChanges = members.map(|(id, body)| (format!("{MEMBER}{id}").into(), body)).collect();
+        let mut rows: MemberRowChanges = members.map(|(id, body)| (format!("{MEMBER}{id}").into(), body)).collect();
         let [old, new] = [before, after].map(|group| group.map(|group| Arc::as_ptr(&group.common.topology)));
         let head = after.map(Self::head);
         if before.map(Self::head) != head || old != new {

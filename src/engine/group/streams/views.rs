@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{
-    ASSIGNOR, AssignedTask, NotReady, QueryEndpoint, STREAMS, StreamsGroup, StreamsMember, StreamsTask, TaskLayout,
-    TaskRole, Topology,
+    ASSIGNOR, AssignedTask, QueryEndpoint, STREAMS, StreamsGroup, StreamsMember, StreamsTask, TaskLayout, TaskRole,
+    Topology, TopologyNotReady,
 };
 use crate::catalog::Catalog;
 use crate::group::consumer::{by_topic, encode_assignment};
@@ -39,7 +39,7 @@ pub struct TaskCounts {
     pub active: usize,
     pub standby: usize,
     pub standby_lag: i64,
-    /// One of [`NotReady::REASONS`].
+    /// One of [`TopologyNotReady::REASONS`].
     pub not_ready: Option<&'static str>,
 }
 
@@ -70,7 +70,7 @@ impl StreamsGroup {
     }
 
     /// Returns why its members have no tasks. An empty group waits for nothing.
-    pub fn not_ready(&self) -> Option<&NotReady> {
+    pub fn not_ready(&self) -> Option<&TopologyNotReady> {
         self.common.layout.not_ready.as_ref().filter(|_| !self.is_empty())
     }
 
@@ -79,7 +79,8 @@ impl StreamsGroup {
     }
 
     pub fn counts(&self) -> TaskCounts {
-        let mut counts = TaskCounts { not_ready: self.not_ready().map(NotReady::reason), ..TaskCounts::default() };
+        let mut counts =
+            TaskCounts { not_ready: self.not_ready().map(TopologyNotReady::reason), ..TaskCounts::default() };
         for (member, duty) in self.members().flat_map(|member| member.held().map(move |duty| (member, duty))) {
             if duty.role == TaskRole::Active {
                 counts.active = counts.active.saturating_add(1);

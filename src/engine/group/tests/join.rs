@@ -213,7 +213,7 @@ fn joining_a_group_that_does_not_exist() {
         let step = join_unknown(&join, ReplyTo(1), &settings(), now).expect(rule);
         assert!(step.row_changed, "{rule}: a group that was made is stored");
         assert_eq!(step.replies.len(), answers, "{rule}");
-        assert_eq!(step.next.row().state, RowState::Empty { since_ms: now.wall_ms });
+        assert_eq!(step.next.row().state, StoredGroupState::Empty { since_ms: now.wall_ms });
     }
 }
 

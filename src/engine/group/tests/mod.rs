@@ -320,7 +320,9 @@ fn check_invariants(group: &ClassicGroup) {
         }
         State::Stable(s) => {
             assert!(ids.contains(&s.elected.leader) && within(&s.barrier.missing));
-            let RowState::Stable { leader, members, .. } = &group.row.state else { panic!("Stable, and not stored") };
+            let StoredGroupState::Stable { leader, members, .. } = &group.row.state else {
+                panic!("Stable, and not stored")
+            };
             assert_eq!((leader, &group.row.generation), (&s.elected.leader, &group.generation));
             assert_eq!(*members, group.roster.shared());
         }

@@ -48,7 +48,7 @@ fn the_leader_assigns_to_all_members() {
         assert_eq!((answer.refusal, &answer.assignment), (None, &Bytes::from(share)));
         assert_eq!((answer.protocol_type.as_deref(), answer.protocol.as_deref()), (Some("consumer"), Some("range")));
     }
-    let RowState::Stable { leader, protocol, members } = &bench.group.row().state else { panic!("stored") };
+    let StoredGroupState::Stable { leader, protocol, members } = &bench.group.row().state else { panic!("stored") };
     assert_eq!((leader.as_str(), &**protocol, members.len()), ("a", "range", 3));
 }
 

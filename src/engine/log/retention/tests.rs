@@ -1,7 +1,7 @@
 #![expect(clippy::arithmetic_side_effects, reason = "a test may count freely: an overflow fails it")]
 
 use super::*;
-use crate::catalog::{BrokerLevels, TopicSettings};
+use crate::catalog::{BrokerConfigLevels, TopicSettings};
 
 /// Each segment has ten offsets and is given as (bytes, largest timestamp). The current time is 1,000.
 fn check(rule: &str, retention: (Option<i64>, Option<u64>), segments: &[(u64, i64)], limit: Offset, expected: usize) {
@@ -76,8 +76,8 @@ fn retention_needs_the_delete_policy() {
     ] {
         let given = given.iter().copied().chain([("cleanup.policy", policy)]);
         let given: Vec<_> = given.map(|(key, value)| (key.to_owned(), Some(value.to_owned()))).collect();
-        let settings = TopicSettings::of(&given, &BrokerLevels::default()).unwrap();
-        let retention = RetentionLimits::of(&settings.in_effect(&BrokerLevels::default()));
+        let settings = TopicSettings::of(&given, &BrokerConfigLevels::default()).unwrap();
+        let retention = RetentionLimits::of(&settings.in_effect(&BrokerConfigLevels::default()));
         assert_eq!(retention.map(|r| (r.age_ms, r.bytes)), expected, "A-331 {policy:?} {given:?}");
     }
 }

@@ -10,15 +10,15 @@ use crate::{GroupId, Now};
 ///
 /// `i` is InitProducerId, `p` adds partitions and `g` the group, `e` commits, `a` aborts, `o` is offsets and `b` a batch. A digit tells
 /// requests apart, and `*` marks one that gets another retriable error.
-fn refused(style: ClientStyle, script: &str) -> Vec<usize> {
-    let mut carriers = CarrierConnections::default();
-    let mut batches = BatchCarrier::NEW;
-    let mut granted = CarrierConnection::default();
+fn refused(style: ClientRetryStyle, script: &str) -> Vec<usize> {
+    let mut carriers = LastConnections::default();
+    let mut batches = ProduceConnections::NEW;
+    let mut granted = LastConnection::default();
     let mut open = None::<OngoingTxn>;
     let begun = || OngoingTxn::new(1, Now::default());
     let group = GroupId::from("g");
     let mut connections = SortedMap::<u8, ConnectionLiveness>::new();
-    let mut ticks = FIRST_TICK..EventTick::MAX;
+    let mut ticks = FIRST_TICK..ArrivalOrder::MAX;
     let mut refused = Vec::new();
     for (at, word) in script.split(' ').enumerate() {
         let (name, request) = (word.as_bytes()[0], word[1..].trim_end_matches('*'));
@@ -40,7 +40,7 @@ fn refused(style: ClientStyle, script: &str) -> Vec<usize> {
         // The coordinator runs a step again if its turn could not be stored.
         let mut admit = |kind| (0..2).try_for_each(|_| carriers.admit(kind, origin, open.as_ref()));
         let admitted = match &request[..1] {
-            "i" => admit(RequestKind::Init).map(|()| carriers = CarrierConnections::of_new_producer(origin)),
+            "i" => admit(RequestKind::Init).map(|()| carriers = LastConnections::of_new_producer(origin)),
             "p" => admit(RequestKind::AddPartitions).map(|()| {
                 open.get_or_insert_with(begun);
                 granted = carriers.batches;
@@ -66,7 +66,7 @@ fn refused(style: ClientStyle, script: &str) -> Vec<usize> {
     refused
 }
 
-fn check(style: ClientStyle, rows: &[(&str, &str, &[usize])]) {
+fn check(style: ClientRetryStyle, rows: &[(&str, &str, &[usize])]) {
     for (what, script, expected) in rows {
         assert_eq!(refused(style, script), *expected, "{style:?}: {what}");
     }
@@ -74,7 +74,7 @@ fn check(style: ClientStyle, rows: &[(&str, &str, &[usize])]) {
 
 #[test]
 fn a_healthy_network_costs_no_client_a_retry_t_261() {
-    use ClientStyle::{KeepsBatches, Pipelined, ReusesSequences, Serial};
+    use ClientRetryStyle::{KeepsBatches, Pipelined, ReusesSequences, Serial};
     let one_connection = "A+ Ai Ap Ab Ag Ao1 Aa Ap Ab Aa Ap Aa Ap Ab Ag Ao2 Ag Ao3 Ae";
     let own_for_batches = "A+ B+ Bi Bp Ab Bg Bo1 Ba Bp Ab Ba Bp Ba Bp Ab Bg Bo2 Bg Bo3 Be";
     let own_for_control = "A+ B+ Bi Bp Ab Bg Ao1 Ba Bp Ab Ba Bp Ba Bp Ab Bg Ao2 Bg Ao3 Be";
@@ -94,7 +94,7 @@ fn a_healthy_network_costs_no_client_a_retry_t_261() {
 #[test]
 fn a_request_passes_only_on_a_connection_that_is_known_to_be_alive_t_261() {
     check(
-        ClientStyle::Pipelined,
+        ClientRetryStyle::Pipelined,
         &[
             ("a repeated commit", "A+ Ai Ap B+ Be Bp Ae", &[6]),
             ("a repeated InitProducerId", "A+ B+ Bi Bp Ai", &[4]),
@@ -122,7 +122,7 @@ fn a_request_passes_only_on_a_connection_that_is_known_to_be_alive_t_261() {
         ],
     );
     check(
-        ClientStyle::ReusesSequences,
+        ClientRetryStyle::ReusesSequences,
         &[
             ("batches after a lost connection", "A+ B+ Ai Ap C+ Ca Cp Bb", &[]),
             ("batches that have outlived a leader", "Ab Bb Ab", &[2]),
@@ -133,7 +133,7 @@ fn a_request_passes_only_on_a_connection_that_is_known_to_be_alive_t_261() {
 #[test]
 fn a_serial_client_needs_no_repeat_t_261() {
     check(
-        ClientStyle::Serial,
+        ClientRetryStyle::Serial,
         &[
             ("its next connection overtakes the last", "A+ Ai B~ Ap Be Ae", &[5]),
             ("a commit that opens its connection", "A+ Ai Ap B? Be", &[4]),
@@ -149,9 +149,9 @@ fn a_serial_client_needs_no_repeat_t_261() {
 #[test]
 fn only_the_first_transaction_of_a_connection_that_has_outlived_a_leader_is_doubted() {
     let arrival =
-        RequestArrival { connection: 1, tick: FIRST_TICK, style: ClientStyle::ReusesSequences, is_produce: true };
+        RequestArrival { connection: 1, tick: FIRST_TICK, style: ClientRetryStyle::ReusesSequences, is_produce: true };
     let origin = ConnectionLiveness::default().arrive(arrival, &Vec::new);
-    let mut batches = BatchCarrier::NEW;
+    let mut batches = ProduceConnections::NEW;
     for is_doubted in [true, false] {
         batches.carry(origin);
         assert_eq!(std::mem::take(&mut batches.is_doubted), is_doubted);
@@ -172,7 +172,7 @@ fn a_connection_remembers_a_limited_number_of_refusals() {
     let mut connection = ConnectionLiveness::opened(FIRST_TICK);
     assert!(connection.refuse(2, prints(0..MAX_REFUSED)));
     assert!(!connection.refuse(3, prints(MAX_REFUSED..MAX_REFUSED + 1)));
-    let arrival = RequestArrival { connection: 1, tick: 4, style: ClientStyle::Pipelined, is_produce: true };
+    let arrival = RequestArrival { connection: 1, tick: 4, style: ClientRetryStyle::Pipelined, is_produce: true };
     connection.arrive(arrival, &|| prints(7..8));
     assert!(connection.refused.is_empty());
 }

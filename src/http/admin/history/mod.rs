@@ -8,7 +8,7 @@ mod scan;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use oncelog_admin_api::ClientTotals;
+use oncelog_admin_api::TxnStatsByClient;
 use oncelog_admin_api::{GoneRecords, HistoryPage, HistorySummary, InputDoubt, PastTransaction};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::history::{HistoryEntry, TOPIC, TopicSpans};
@@ -124,13 +124,13 @@ impl BrokerOps {
         query: HistoryQuery,
         caller: &Caller,
     ) -> Result<HistorySummary, ApiError> {
-        let add = |summary: &mut ClientTotals, found: Found| {
+        let add = |summary: &mut TxnStatsByClient, found: Found| {
             if let Found::Transaction { entry, .. } = found {
                 summary.add(&entry);
             }
             ControlFlow::Continue(())
         };
-        let (summary, scanned) = self.search_history(query, caller, ClientTotals::default(), add).await?;
+        let (summary, scanned) = self.search_history(query, caller, TxnStatsByClient::default(), add).await?;
         Ok(HistorySummary { clients: summary.into_clients(), scanned })
     }
 }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
-use oncelog_admin_api::{InputDoubt, PastMove};
+use oncelog_admin_api::{InputDoubt, PastOffsetMove};
 use oncelog_engine::RecordLocation;
 use oncelog_engine::history::{FencingRecord, HistoryEntry, OffsetSpan, RecordedOutcome, TopicSpans};
 use oncelog_engine::{Offset, Producer, SortedMap};
@@ -129,7 +129,12 @@ impl HistoryQuery {
     }
 
     /// A move belongs to no transactional id. With an input, it must have passed that record in either direction.
-    pub(super) fn matches_move(&self, moved: &PastMove, topic_ids: &SortedMap<String, String>, topic_id: &str) -> bool {
+    pub(super) fn matches_move(
+        &self,
+        moved: &PastOffsetMove,
+        topic_ids: &SortedMap<String, String>,
+        topic_id: &str,
+    ) -> bool {
         let passes = |RecordLocation { topic, partition, offset }: &RecordLocation| {
             let is_beyond = |bound: Option<Offset>| bound.is_some_and(|bound| bound > *offset);
             let crosses =

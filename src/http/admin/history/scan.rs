@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use oncelog_admin_api::{HistoryGap, HistoryScan, HistoryState, NumberedFencing, PastMove};
+use oncelog_admin_api::{HistoryFencing, HistoryGap, HistoryScan, HistoryState, PastOffsetMove};
 use oncelog_engine::RecordLocation;
 use oncelog_engine::access::Operation;
 use oncelog_engine::batch::contents::StoredRecord;
-use oncelog_engine::history::{GapReason, HistoryClient, HistoryEntry, HistoryRecord, MoveCause, MoveRecord};
+use oncelog_engine::history::{
+    GapReason, HistoryClient, HistoryEntry, HistoryRecord, OffsetMoveCause, OffsetMoveRecord,
+};
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, Refusal, SortedMap};
@@ -32,8 +34,8 @@ const MAX_GAPS: usize = 100;
 /// A record that the query wants, without what the caller may not see.
 pub(super) enum Found {
     Transaction { number: Offset, entry: Box<HistoryEntry>, is_whole: bool },
-    Fencing(Box<NumberedFencing>),
-    Move(Box<PastMove>),
+    Fencing(Box<HistoryFencing>),
+    Move(Box<PastOffsetMove>),
 }
 
 struct Scan<'a> {
@@ -202,7 +204,7 @@ impl Scan<'_> {
             HistoryRecord::Moved(moved) => self.offer_moved(number, *moved)?,
             HistoryRecord::Fenced(fencing) => {
                 if self.query.matches_fencing(&fencing) && self.caller.sees_transaction(&fencing.id) {
-                    (self.take)(Found::Fencing(Box::new(NumberedFencing { number, fencing: *fencing })))?;
+                    (self.take)(Found::Fencing(Box::new(HistoryFencing { number, fencing: *fencing })))?;
                 }
             }
         }
@@ -221,7 +223,7 @@ impl Scan<'_> {
             let HistoryEntry { user, client, address, ended_unix_ms, .. } = &*entry;
             let by =
                 HistoryClient { user: user.clone(), client: client.clone(), address: address.clone(), operator: None };
-            let moved = PastMove {
+            let moved = PastOffsetMove {
                 number,
                 cause: "transaction".to_owned(),
                 group: group.clone(),
@@ -237,18 +239,21 @@ impl Scan<'_> {
         if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 
-    fn offer_moved(&mut self, number: Offset, record: MoveRecord) -> ControlFlow<()> {
-        let MoveRecord { moved, group, at_unix_ms, by, mut offsets, topic_ids } = record;
+    fn offer_moved(&mut self, number: Offset, record: OffsetMoveRecord) -> ControlFlow<()> {
+        let OffsetMoveRecord { moved, group, at_unix_ms, by, mut offsets, topic_ids } = record;
         offsets.retain(|topic, _| self.caller.sees_topic(topic));
         // Where a group started only explains why none of its transactions has read a record.
-        let is_news = moved != MoveCause::Start || self.query.subject.place().is_some();
+        let is_news = moved != OffsetMoveCause::Start || self.query.subject.place().is_some();
         if !is_news || offsets.is_empty() || !self.caller.sees_group(&group) {
             return ControlFlow::Continue(());
         }
-        self.offer_move(PastMove { number, cause: moved.name().to_owned(), group, at_unix_ms, by, offsets }, &topic_ids)
+        self.offer_move(
+            PastOffsetMove { number, cause: moved.name().to_owned(), group, at_unix_ms, by, offsets },
+            &topic_ids,
+        )
     }
 
-    fn offer_move(&mut self, moved: PastMove, topic_ids: &SortedMap<String, String>) -> ControlFlow<()> {
+    fn offer_move(&mut self, moved: PastOffsetMove, topic_ids: &SortedMap<String, String>) -> ControlFlow<()> {
         if !self.query.matches_move(&moved, topic_ids, self.topic_id) {
             return ControlFlow::Continue(());
         }

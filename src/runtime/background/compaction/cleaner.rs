@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use oncelog_clock::Clock;
 use oncelog_config::Config;
-use oncelog_engine::catalog::BrokerLevels;
+use oncelog_engine::catalog::BrokerConfigLevels;
 use oncelog_engine::compaction::{CompactionConfig, CompactionNeed};
 use oncelog_engine::{PartitionId, SortedMap, TopicId};
 use oncelog_store::StoreError;
-use oncelog_store::log::SwapSizes;
+use oncelog_store::log::SegmentSwapSizes;
 use oncelog_store::log::repair::repair_advice;
 use oncelog_store::log::{PassLimits, estimate_need};
 use oncelog_store::space::SpaceLevel;
@@ -36,7 +36,7 @@ const MAX_RETRY_MS: i64 = 3_600_000;
 
 pub struct LogCleaner {
     config: Config,
-    levels: BrokerLevels,
+    levels: BrokerConfigLevels,
     clock: Clock,
     router: Arc<Router>,
     sleeper: SweepSleeper,
@@ -238,7 +238,7 @@ impl LogCleaner {
                 }
                 Ok(JobStep::Waiting) => {}
                 Ok(JobStep::Postponed) => self.sleeper.pause(Some(PATIENCE))?,
-                Ok(JobStep::Swapped(SwapSizes { old_bytes: before, new_bytes: after })) => {
+                Ok(JobStep::Swapped(SegmentSwapSizes { old_bytes: before, new_bytes: after })) => {
                     router.metrics().segments_compacted(before, after);
                     bytes_before = before.saturating_add(bytes_before);
                     bytes_after = after.saturating_add(bytes_after);

@@ -17,7 +17,7 @@ use crate::messages::{CompactionAnswer, CompactionRequest, PreparedCompaction};
 use oncelog_engine::Now;
 use oncelog_engine::compaction::CompactionConfig;
 use oncelog_store::StoreError;
-use oncelog_store::log::SwapSizes;
+use oncelog_store::log::SegmentSwapSizes;
 use oncelog_store::log::{CompactionChange, CompactionPass, CompactionStep, LogReader, PassLimits};
 
 use crate::messages::PartitionMessage;
@@ -34,7 +34,7 @@ pub enum JobStep {
     /// A backup is active, so the next step should not follow at once.
     Postponed,
     /// Some segments were replaced by one.
-    Swapped(SwapSizes),
+    Swapped(SegmentSwapSizes),
     /// The pass is complete.
     Finished,
     /// There was nothing to do, or the partition has changed under the pass.
@@ -49,9 +49,9 @@ pub struct CompactionJob {
 }
 
 enum JobState {
-    Asking(CompactionRequest, Receiver<CompactionAnswer>, SwapSizes),
+    Asking(CompactionRequest, Receiver<CompactionAnswer>, SegmentSwapSizes),
     /// Holds the sizes of the change that the owner is applying.
-    Waiting(Receiver<CompactionAnswer>, SwapSizes),
+    Waiting(Receiver<CompactionAnswer>, SegmentSwapSizes),
     Working,
 }
 
@@ -66,7 +66,7 @@ impl JobState {
 impl CompactionJob {
     pub fn new(settings: CompactionConfig, limits: PassLimits, rolls: bool) -> Self {
         let (to, answers) = channel();
-        let state = JobState::Asking(CompactionRequest::Prepare { rolls, to }, answers, SwapSizes::default());
+        let state = JobState::Asking(CompactionRequest::Prepare { rolls, to }, answers, SegmentSwapSizes::default());
         Self { settings, limits, pass: None, state }
     }
 
@@ -95,7 +95,7 @@ impl CompactionJob {
         self.pass.as_ref().is_some_and(|(reader, _)| !reader.is_same(current))
     }
 
-    fn answered(&mut self, answer: CompactionAnswer, sizes: SwapSizes, now: Now) -> Result<JobStep, StoreError> {
+    fn answered(&mut self, answer: CompactionAnswer, sizes: SegmentSwapSizes, now: Now) -> Result<JobStep, StoreError> {
         match answer {
             CompactionAnswer::Prepared(PreparedCompaction { reader, stable, durably_stable, producers }) => {
                 if !reader.compaction_need(&self.settings, stable, now.wall_ms)?.is_due {

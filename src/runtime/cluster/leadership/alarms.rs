@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
-use oncelog_cluster::RescueFate;
-use oncelog_cluster::backend::MemberRoster;
+use oncelog_cluster::SnapshotFate;
+use oncelog_cluster::backend::BrokerRoster;
 use oncelog_cluster::findings::ServiceFinding;
 
 use super::Leadership;
@@ -40,7 +40,7 @@ pub(super) struct AlarmState {
 }
 
 impl Leadership {
-    pub(super) fn check_standby(&self, roster: &MemberRoster) {
+    pub(super) fn check_standby(&self, roster: &BrokerRoster) {
         let lacks = self.wants_standby && !roster.has_synchronous_standby;
         if !self.alarms.lacks_standby.swap(lacks, Ordering::Relaxed) && lacks {
             tracing::warn!("{}", ServiceFinding::NoStandby);
@@ -83,7 +83,7 @@ impl Leadership {
     /// Returns the problems of the database and the bucket, one sentence each.
     pub fn problems(&self) -> Vec<String> {
         let standby = self.alarms.lacks_standby.load(Ordering::Relaxed).then(|| ServiceFinding::NoStandby.to_string());
-        let rescue = self.writer.waiting_rescue().and_then(|frame| RescueFate::Waiting.sentence(frame));
+        let rescue = self.writer.waiting_rescue().and_then(|frame| SnapshotFate::Waiting.sentence(frame));
         standby.into_iter().chain(rescue).chain(self.membership.problems()).collect()
     }
 

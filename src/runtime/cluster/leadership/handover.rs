@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use oncelog_cluster::backend::Unavailable;
-use oncelog_cluster::members::MemberCondition;
+use oncelog_cluster::members::BrokerCondition;
 
 use super::Leadership;
 use crate::cluster::bucket_watch::{BucketLoss, has_successor};
@@ -74,7 +74,7 @@ impl Leadership {
     /// renewed too. This function blocks.
     pub fn next_leader(&self, renews: bool) -> Result<NextLeader, Unavailable> {
         let renewal = renews
-            .then(|| MemberCondition { successor: *self.handover.successor.lock(), ..MemberCondition::default() });
+            .then(|| BrokerCondition { successor: *self.handover.successor.lock(), ..BrokerCondition::default() });
         let members = self.writer.remaining_members(renewal)?;
         let serves = |it: &&BrokerDescription| self.is_successor(it) && !it.condition.is_recovering;
         Ok(match members.iter().find(serves) {

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
-use oncelog_cluster::backend::{MEMBER_MS, MemberRoster, Unavailable};
-use oncelog_cluster::members::{MemberCondition, stopped_since};
+use oncelog_cluster::backend::{BrokerRoster, MEMBER_MS, Unavailable};
+use oncelog_cluster::members::{BrokerCondition, stopped_since};
 use oncelog_engine::SortedSet;
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
@@ -60,14 +60,14 @@ impl Leadership {
     pub fn announce(&self, metrics: &Metrics) -> Result<(), StoreError> {
         self.applied_rules.begin(&self.writer);
         let successor = *self.handover.successor.lock();
-        let answer = self.writer.announce(MemberCondition {
+        let answer = self.writer.announce(BrokerCondition {
             standing: CacheWarmth::Warm,
             is_sending: self.writer.is_sending(),
             bucket: if self.lacks_bucket() { BucketAccess::Fails } else { BucketAccess::Untried },
             successor,
             is_recovering: self.membership.lead() == CurrentLeader::Recovering,
             possible_loss: self.writer.replicated_state().possible_loss(),
-            ..MemberCondition::default()
+            ..BrokerCondition::default()
         });
         let roster = answer.iter().next();
         report(self.writer.replicated_state(), roster, &self.membership, metrics);
@@ -104,7 +104,7 @@ impl Leadership {
     /// stricter. It falls to that of a less strict leader, and such a broker can lead only with `cluster.relax_acls`.
     fn update_strictness(
         &self,
-        roster: &MemberRoster,
+        roster: &BrokerRoster,
         view: &KnownMembers,
         is_roster_whole: bool,
     ) -> Result<(), StoreError> {
@@ -129,7 +129,7 @@ impl Leadership {
 
     /// Ages the rows of stopped brokers. A row keeps the broker's address for `LINGER_MS`, then keeps only the node id,
     /// and is deleted after [`REGISTERED_MS`] or at an operator's request.
-    fn tidy_roster(&self, roster: &MemberRoster, view: &KnownMembers) -> Result<(), Unavailable> {
+    fn tidy_roster(&self, roster: &BrokerRoster, view: &KnownMembers) -> Result<(), Unavailable> {
         let requested = std::mem::take(&mut *self.roster.to_unregister.lock());
         let wall_ms = self.writer.replicated_state().now().wall_ms;
         for row in &roster.absent {

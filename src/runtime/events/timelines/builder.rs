@@ -7,7 +7,7 @@ use std::sync::Arc;
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{GroupId, Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 
-use super::{MAX_TRANSACTIONS, TimedEnd, TxnTimeline};
+use super::{MAX_TRANSACTIONS, TimelineEnd, TxnTimeline};
 use crate::messages::MarkerStatus;
 
 /// The part of an event that a timeline needs, in a small owned form that can wait in the queue.
@@ -61,7 +61,7 @@ impl Builder {
             }
             Report::EndRequested { number, outcome, cause } => {
                 self.change(Key::Number(number), now_us, |txn, at_us| {
-                    txn.requested = Some(TimedEnd { at_us, outcome, cause })
+                    txn.requested = Some(TimelineEnd { at_us, outcome, cause })
                 });
             }
             Report::Sealed { number, part } => self.change(Key::Number(number), now_us, |txn, at_us| {
@@ -72,7 +72,7 @@ impl Builder {
             }),
             Report::Decided { number, has_markers, outcome, cause, partitions } => {
                 let Some(txn) = self.running.get_mut(&number) else { return };
-                txn.decided = Some(TimedEnd { at_us: now_us.saturating_sub(txn.began_mono_us), outcome, cause });
+                txn.decided = Some(TimelineEnd { at_us: now_us.saturating_sub(txn.began_mono_us), outcome, cause });
                 txn.partitions = partitions;
                 self.by_producer.remove(&txn.producer.id);
                 if !has_markers {

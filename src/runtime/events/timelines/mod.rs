@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
-pub use timeline::{InGroup, InPartition, TimedEnd, TxnTimeline};
+pub use timeline::{TimelineEnd, TimelineGroup, TimelinePartition, TxnTimeline};
 
 use oncelog_clock::Clock;
 use oncelog_engine::batch::BatchHeader;

@@ -24,13 +24,13 @@ pub struct TxnTimeline {
     /// Whether `parts` and `groups` have all that it has done.
     pub is_whole: bool,
     /// Sorted by partition.
-    pub parts: Vec<InPartition>,
-    pub groups: Vec<InGroup>,
+    pub parts: Vec<TimelinePartition>,
+    pub groups: Vec<TimelineGroup>,
     /// The last request to end the transaction.
-    pub requested: Option<TimedEnd>,
+    pub requested: Option<TimelineEnd>,
     /// When the last partition was sealed.
     pub sealed_us: Option<i64>,
-    pub decided: Option<TimedEnd>,
+    pub decided: Option<TimelineEnd>,
     /// The total number of partitions at the decision.
     pub partitions: usize,
     /// When the first marker was on disk, and the decision with it.
@@ -41,7 +41,7 @@ pub struct TxnTimeline {
 
 /// A request to end a transaction, or the decision.
 #[derive(Debug, Clone, Copy)]
-pub struct TimedEnd {
+pub struct TimelineEnd {
     pub at_us: i64,
     pub outcome: Outcome,
     pub cause: EndCause,
@@ -49,7 +49,7 @@ pub struct TimedEnd {
 
 /// A transaction's activity in one partition.
 #[derive(Debug, Clone)]
-pub struct InPartition {
+pub struct TimelinePartition {
     pub part: PartitionId,
     pub added_us: i64,
     pub records: i64,
@@ -64,7 +64,7 @@ pub struct InPartition {
 
 /// A transaction's offsets for one group.
 #[derive(Debug, Clone)]
-pub struct InGroup {
+pub struct TimelineGroup {
     pub group: GroupId,
     /// When the group was added, or last received offsets.
     pub at_us: i64,
@@ -99,11 +99,12 @@ impl TxnTimeline {
             .iter()
             .map(|entry| entry.group.as_str().len() + entry.offsets.capacity() * size_of::<(PartitionId, Offset)>())
             .sum();
-        let lists = self.parts.capacity() * size_of::<InPartition>() + self.groups.capacity() * size_of::<InGroup>();
+        let lists = self.parts.capacity() * size_of::<TimelinePartition>()
+            + self.groups.capacity() * size_of::<TimelineGroup>();
         size_of::<Self>() + self.id.as_str().len() + names + lists
     }
 
-    pub(super) fn part(&mut self, part: PartitionId) -> Option<&mut InPartition> {
+    pub(super) fn part(&mut self, part: PartitionId) -> Option<&mut TimelinePartition> {
         let at = self.parts.binary_search_by_key(&part, |entry| entry.part).ok()?;
         self.parts.get_mut(at)
     }
@@ -113,7 +114,7 @@ impl TxnTimeline {
             Ok(_) => {}
             Err(_) if self.parts.len() >= MAX_PARTS => self.is_whole = false,
             Err(at) => {
-                let entry = InPartition {
+                let entry = TimelinePartition {
                     part,
                     added_us,
                     records: 0,
@@ -130,7 +131,7 @@ impl TxnTimeline {
     pub(super) fn add_group(&mut self, group: &GroupId, offsets: &[(PartitionId, Offset)], at_us: i64) {
         if self.groups.len() < MAX_GROUPS && self.groups.iter().all(|entry| entry.group != *group) {
             self.groups.reserve_exact(1);
-            self.groups.push(InGroup { group: group.clone(), at_us, offsets: Vec::new() });
+            self.groups.push(TimelineGroup { group: group.clone(), at_us, offsets: Vec::new() });
         }
         let Some(known) = self.groups.iter_mut().find(|entry| entry.group == *group) else {
             self.is_whole = false;

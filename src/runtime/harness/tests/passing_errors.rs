@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
-use oncelog_store::damage_notes::ReadAt;
+use oncelog_store::damage_notes::RepeatableRead;
 use oncelog_store::disk::Disk;
 use oncelog_store::error::DataDamage;
 use oncelog_store::faults::{DiskFault, DiskFaultRule, Operation};
@@ -246,7 +246,7 @@ fn a_failed_read_of_a_consumer_is_reported_until_it_succeeds() {
         let (mut harness, p, ..) = ready(HarnessOptions::default());
         harness.plain("x", p).unwrap();
         let damages = DamageRegistry::default();
-        let logged = errors.map(|why| damages.record(p, ReadAt::batch(0), why));
+        let logged = errors.map(|why| damages.record(p, RepeatableRead::batch(0), why));
         assert_eq!(logged, [true, errors[0] != errors[1]], "{errors:?}");
         harness.disk.faults().add(DiskFaultRule::always(Operation::Read, ".log", DiskFault::Io));
         damages.recheck(p, &harness.parts[&p].shared, 0, &mut || Ok(())).unwrap();

@@ -12,7 +12,7 @@ use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::group::STATE_NAMES;
 use oncelog_engine::quota::QuotaChange;
 use oncelog_engine::txn::end::MarkerState;
-use oncelog_engine::txn::lost::LostStage;
+use oncelog_engine::txn::lost::LostCommitStage;
 use oncelog_engine::txn::{LAST_EPOCH, OngoingTxn, TxnMetadata};
 use oncelog_engine::{Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId, TopicName, TransactionalId};
 
@@ -405,7 +405,7 @@ impl Coordinator {
             }
         }
         for kept in self.state.all_unfinished() {
-            if let LostStage::Lost { commit_wall_ms } = kept.txn.stage
+            if let LostCommitStage::Lost { commit_wall_ms } = kept.txn.stage
                 && kept.txn.may_need_operator()
             {
                 gauges.lost_commits = gauges.lost_commits.saturating_add(1);

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use oncelog_engine::txn::TxnClaim;
-use oncelog_engine::txn::end::{EndCause, EndCheck, TxnResolution};
+use oncelog_engine::txn::end::{EndCause, EndTxnCheck, TxnResolution};
 use oncelog_engine::{Now, ReplyTo};
 
 use super::end_txn::{EndRequest, SealAttempt};
@@ -73,7 +73,8 @@ impl Coordinator {
         {
             return None;
         }
-        let Ok((EndCheck::Decide, number)) = self.state.check_end(TxnClaim { id, producer }, outcome, protocol) else {
+        let Ok((EndTxnCheck::Decide, number)) = self.state.check_end(TxnClaim { id, producer }, outcome, protocol)
+        else {
             return None;
         };
         let resolution = TxnResolution { outcome, cause: EndCause::Client, protocol };

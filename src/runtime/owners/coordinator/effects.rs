@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::coordinator::overtaking::OvertakingCommit;
-use oncelog_engine::coordinator::reset::ResetSummary;
+use oncelog_engine::coordinator::reset::BrokerResetSummary;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::probe::ProbeObservation;
 use oncelog_engine::txn::OngoingTxn;
@@ -98,7 +98,7 @@ pub(super) enum AfterCommit {
     Void(TransactionalId),
     Retired(PartitionId, u64),
     Catalog(CatalogChange),
-    Reset(ResetSummary),
+    Reset(BrokerResetSummary),
     /// Sends a reply after the messages of earlier actions, such as a catalog update.
     Reply(ReplyTo, Reply),
     /// Sends audit lines, and then the replies of their command.

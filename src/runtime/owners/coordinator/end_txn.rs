@@ -40,9 +40,9 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::sorted::MapEntry;
 use oncelog_engine::txn::end::{
-    EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, TxnResolution, after_failure,
+    EndCause, EndTxnCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, TxnResolution, after_failure,
 };
-use oncelog_engine::txn::lost::{AbortedBy, TxnRecords};
+use oncelog_engine::txn::lost::{AbortedBy, TxnRecordRange};
 use oncelog_engine::txn::{OngoingTxn, TxnAddition, TxnClaim, TxnMetadata};
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedMap, TransactionalId};
 
@@ -86,7 +86,7 @@ impl Coordinator {
         let request = || EndRequest { caller: Some((to, command.clone())), resolution, client: None, author: None };
         let checked = self.state.check_end(claimed, outcome, resolution.protocol);
         // Version 5 is told to retry while the abort's markers are pending, and its client may not live to do that.
-        if outcome == Outcome::Commit && !matches!(checked, Ok((EndCheck::Decide, _))) {
+        if outcome == Outcome::Commit && !matches!(checked, Ok((EndTxnCheck::Decide, _))) {
             if let Some(lost) = self.state.note_refused_commit(claimed, now) {
                 effects.emit(Event::CommitLost(lost));
             } else if self.state.was_aborted_by_restore(claimed) {
@@ -94,17 +94,19 @@ impl Coordinator {
             }
         }
         match checked {
-            Ok((EndCheck::Decide, number)) => self.request_end(id, number, request(), effects),
-            Ok((EndCheck::EndEmpty, _)) => match self.add(command, claimed, &TxnAddition::of_parts([]), now, effects) {
-                Ok(begun) => self.request_end(id, begun.number, request(), effects),
-                Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
-            },
-            Ok((EndCheck::Repeated, _)) => effects.reply(to, success(command, || self.producer_of(id))),
-            Ok((EndCheck::InProgress { same: true }, _)) => {
+            Ok((EndTxnCheck::Decide, number)) => self.request_end(id, number, request(), effects),
+            Ok((EndTxnCheck::EndEmpty, _)) => {
+                match self.add(command, claimed, &TxnAddition::of_parts([]), now, effects) {
+                    Ok(begun) => self.request_end(id, begun.number, request(), effects),
+                    Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
+                }
+            }
+            Ok((EndTxnCheck::Repeated, _)) => effects.reply(to, success(command, || self.producer_of(id))),
+            Ok((EndTxnCheck::InProgress { same: true }, _)) => {
                 let waiting = WaitingRequest::for_outcome(to, outcome, command.clone(), now);
                 effects.after_commit.push(AfterCommit::Wait { id: id.clone(), waiting });
             }
-            Ok((EndCheck::InProgress { same: false }, _)) => {
+            Ok((EndTxnCheck::InProgress { same: false }, _)) => {
                 effects.reply(to, Reply::Refused(Refusal::ConcurrentTransactions));
             }
             Err(refusal) => {
@@ -224,7 +226,7 @@ impl Coordinator {
         let attempt = self.attempts;
         let mut seals = SortedMap::new();
         for &part in parts.iter() {
-            let unknown = |state| SealReport { state, records: TxnRecords::Unknown };
+            let unknown = |state| SealReport { state, records: TxnRecordRange::Unknown };
             let report = if is_in(Bug::DecisionAtReceipt) {
                 Some(unknown(SealState::Durable(Offset::MAX)))
             } else {
@@ -362,8 +364,8 @@ impl Ending {
         std::mem::replace(&mut self.deciding_turn, turn) != turn
     }
 
-    pub(super) fn records(&self, part: PartitionId) -> TxnRecords {
-        self.seals.get(&part).map_or(TxnRecords::Unknown, |seal| seal.records)
+    pub(super) fn records(&self, part: PartitionId) -> TxnRecordRange {
+        self.seals.get(&part).map_or(TxnRecordRange::Unknown, |seal| seal.records)
     }
 
     /// Returns a partition's log end at its seal, or `None` if it was deleted.

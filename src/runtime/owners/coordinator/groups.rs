@@ -8,7 +8,7 @@ use oncelog_engine::group::GroupReply;
 use oncelog_engine::group::consumer::HeartbeatRequest;
 use oncelog_engine::group::streams::StreamsRequest;
 use oncelog_engine::group::{AnyGroup, ClassicGroup};
-use oncelog_engine::history::MoveCause;
+use oncelog_engine::history::OffsetMoveCause;
 use oncelog_engine::probe::{ProbeObservation, SentOffset};
 use oncelog_engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
 
@@ -64,7 +64,12 @@ impl Coordinator {
         let overtaken = self.state.commit_offsets(group, claim, offsets, *retention_ms, now)?;
         let is_consumer = claim.has_generation()
             || effects.author.as_ref().is_some_and(|author| author.consuming != CommitterConsumes::No);
-        self.record_moves(before, if is_consumer { MoveCause::Commit } else { MoveCause::Reset }, now, effects);
+        self.record_moves(
+            before,
+            if is_consumer { OffsetMoveCause::Commit } else { OffsetMoveCause::Reset },
+            now,
+            effects,
+        );
         if let Some(sent) = probed
             && claim.has_generation()
         {
@@ -86,7 +91,7 @@ impl Coordinator {
     ) {
         let before = self.state.offsets_before(id, &mut resets.iter().map(|reset| reset.part));
         let reset = self.state.reset_offsets(id, resets, now);
-        self.record_moves(before, MoveCause::Reset, now, effects);
+        self.record_moves(before, OffsetMoveCause::Reset, now, effects);
         effects.reply_result(to, reset);
     }
 
@@ -156,7 +161,7 @@ impl Coordinator {
         let before = self.offsets_in(id, self.state.parts_read_by(id));
         let on_record = self.state.offsets_before(id, &mut before.keys().copied());
         self.state.delete_group(id)?;
-        self.record_moves(on_record, MoveCause::Deletion, now, effects);
+        self.record_moves(on_record, OffsetMoveCause::Deletion, now, effects);
         effects.observe(id, None, ProbeObservation::Deleted);
         let moved = moved_offsets(self.state.catalog(), &self.moved_since(id, before));
         effects.audit(|| Some(format!("group deleted: {:?}, offsets [{moved}]", id.as_str())));
@@ -174,7 +179,7 @@ impl Coordinator {
     ) {
         let before = self.state.offsets_before(id, &mut parts.iter().copied());
         let deleted = self.state.delete_offsets(id, parts);
-        self.record_moves(before, MoveCause::Deletion, now, effects);
+        self.record_moves(before, OffsetMoveCause::Deletion, now, effects);
         effects.reply(to, deleted.map_or_else(Reply::Refused, Reply::Each));
     }
 }

@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use oncelog_engine::coordinator::history::WriterState;
-use oncelog_engine::coordinator::moves::OffsetsBefore;
-use oncelog_engine::history::{FenceCause, FencingRecord, HistoryClient, HistoryEntry, MoveCause};
+use oncelog_engine::coordinator::history::HistoryWriterState;
+use oncelog_engine::coordinator::moves::OffsetsBeforeMove;
+use oncelog_engine::history::{FenceCause, FencingRecord, HistoryClient, HistoryEntry, OffsetMoveCause};
 use oncelog_engine::{Now, PartitionId, Producer, ReplyTo, TransactionalId};
 use oncelog_metrics::{FencingReason, PreviousClient};
 use oncelog_store::meta::RowFormat;
@@ -14,7 +14,7 @@ use super::{Coordinator, CoordinatorTurn, Effects, Phase, Step};
 use crate::audit::ChangeAuthor;
 use crate::events::fencing::FencingEvent;
 use crate::messages::{
-    CoordinatorMessage, HistoryCommand, MoveLogStart, Outgoing, PartitionMessage, Reply, TakenRecords,
+    CoordinatorMessage, HistoryBatch, HistoryCommand, MoveLogStart, Outgoing, PartitionMessage, Reply,
 };
 
 /// A decision that waits for the writer is tried again after this time.
@@ -70,8 +70,8 @@ impl Coordinator {
 
     pub(super) fn record_moves(
         &mut self,
-        before: Option<OffsetsBefore>,
-        cause: MoveCause,
+        before: Option<OffsetsBeforeMove>,
+        cause: OffsetMoveCause,
         now: Now,
         effects: &Effects,
     ) {
@@ -120,7 +120,7 @@ impl Coordinator {
         }
         let since_mono_ms = *self.history.awaited_since_mono_ms.get_or_insert(now.mono_ms);
         if now.mono_ms.saturating_sub(since_mono_ms) >= PATIENCE_MS {
-            self.state.set_history_writer(WriterState::Failing);
+            self.state.set_history_writer(HistoryWriterState::Failing);
             return false;
         }
         if let Some(ending) = self.endings.get_mut(id) {
@@ -159,7 +159,7 @@ impl Coordinator {
     fn note_written(&mut self, written_end: u64) {
         if written_end > self.history.written_end {
             self.history.awaited_since_mono_ms = None;
-            self.state.set_history_writer(WriterState::Working);
+            self.state.set_history_writer(HistoryWriterState::Working);
         }
         self.history.written_end = written_end;
         self.history.taken_end = Some(written_end);
@@ -174,7 +174,7 @@ impl Coordinator {
                 self.history.writer = Some(to);
             }
             HistoryCommand::Failed => {
-                self.state.set_history_writer(WriterState::Failing);
+                self.state.set_history_writer(HistoryWriterState::Failing);
                 effects.reply(to, Reply::Done);
             }
             HistoryCommand::Resume { last_key, wall_ms } => {
@@ -192,9 +192,9 @@ impl Coordinator {
         }
     }
 
-    fn take_records(&mut self) -> TakenRecords {
+    fn take_records(&mut self) -> HistoryBatch {
         self.state.close_history_row();
-        let mut taken = TakenRecords { part: self.history_partition(), records: Vec::new(), has_more: false };
+        let mut taken = HistoryBatch { part: self.history_partition(), records: Vec::new(), has_more: false };
         let mut bytes = 0;
         for record in self.state.waiting_rows(self.history.written_end) {
             if bytes >= BATCH_BYTES {

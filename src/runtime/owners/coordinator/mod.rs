@@ -48,7 +48,7 @@ use oncelog_engine::coordinator::{CoordinatorState, CoordinatorTimer, ReachedLim
 use oncelog_engine::group::AnyGroup;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::MarkerRequest;
-use oncelog_engine::pauses::{BrokerStall, ServingClock};
+use oncelog_engine::pauses::{BrokerStall, PauseFreeClock};
 use oncelog_engine::{
     GroupId, Now, Offset, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TransactionalId, group,
 };
@@ -110,7 +110,7 @@ pub struct Coordinator {
     store: Box<dyn CoordinatorStore>,
     settings: CoordinatorSettings,
     events: EventReaders,
-    clock: ServingClock,
+    clock: PauseFreeClock,
     endings: SortedMap<TransactionalId, Ending>,
     /// The numbers of the transactions that a step of this turn has requested to end.
     ending_this_turn: SortedSet<u64>,
@@ -239,7 +239,7 @@ impl Coordinator {
             store,
             settings,
             events,
-            clock: ServingClock::default(),
+            clock: PauseFreeClock::default(),
             endings: SortedMap::new(),
             ending_this_turn: SortedSet::new(),
             turns: 0,
@@ -333,7 +333,7 @@ impl Coordinator {
         }
     }
 
-    pub fn clock(&self) -> &ServingClock {
+    pub fn clock(&self) -> &PauseFreeClock {
         &self.clock
     }
 

@@ -2,10 +2,10 @@
 //! Nothing here changes an outcome. The plain commits that share it are settled here, between its entry and what is kept of it.
 
 use oncelog_engine::coordinator::clients::LastAbort;
-use oncelog_engine::history::{HistoryEntry, MoveCause};
+use oncelog_engine::history::{HistoryEntry, OffsetMoveCause};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::end::{EndCause, TxnResolution};
-use oncelog_engine::txn::lost::{AbortedBy, LostStage};
+use oncelog_engine::txn::lost::{AbortedBy, LostCommitStage};
 use oncelog_engine::txn::{OngoingTxn, TxnMetadata};
 use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, TransactionalId};
 use oncelog_metrics::{FencingReason, PreviousClient};
@@ -89,17 +89,17 @@ impl Coordinator {
         {
             // The rows of earlier formats know only timeouts, and a commit is lost after either.
             let by = if self.store.can_store(RowFormat::Release080) { by } else { AbortedBy::Timeout };
-            self.state.keep_unfinished(id, &txn, LostStage::Aborted(by), &|part| ending.records(part), now);
+            self.state.keep_unfinished(id, &txn, LostCommitStage::Aborted(by), &|part| ending.records(part), now);
         }
         TxnDecision { decision_id, ..before.decision }
     }
 
     fn settle_overtaken(&mut self, ended: &OngoingTxn, outcome: Outcome, space: EntrySpace, now: Now) {
         let cause = match outcome {
-            Outcome::Commit => MoveCause::Commit,
-            Outcome::Abort if self.store.can_store(RowFormat::Release080) => MoveCause::Abort,
+            Outcome::Commit => OffsetMoveCause::Commit,
+            Outcome::Abort if self.store.can_store(RowFormat::Release080) => OffsetMoveCause::Abort,
             // Release 0.7.0 would take an unknown cause for a gap.
-            Outcome::Abort => MoveCause::Reset,
+            Outcome::Abort => OffsetMoveCause::Reset,
         };
         self.state.settle_overtaken(ended, outcome, (space == EntrySpace::Assumed).then_some(cause), now);
     }

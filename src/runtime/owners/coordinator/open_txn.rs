@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use oncelog_engine::coordinator::clients::{ClientRowState, LastClient, TxnClient};
-use oncelog_engine::coordinator::transactions::{AddedPartitions, InitOutcome};
+use oncelog_engine::coordinator::transactions::{AddedPartitions, InitProducerOutcome};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::{TxnProtocol, WriteGrant};
 use oncelog_engine::txn::end::EndCause;
@@ -39,11 +39,11 @@ impl Coordinator {
         }
         let old = self.state.txns.get(id).map(|txn| txn.producer);
         match self.state.init_producer(id, init, now) {
-            Ok(InitOutcome::Ready(new)) => {
+            Ok(InitProducerOutcome::Ready(new)) => {
                 self.record_new_producer(command, init, TxnClaim { id, producer: new }, old, now, effects);
                 effects.reply(to, Reply::Producer(new));
             }
-            Ok(InitOutcome::AbortFirst { number }) => {
+            Ok(InitProducerOutcome::AbortFirst { number }) => {
                 let client = client_of(command).cloned();
                 let mut resolution = self.abort_for(EndCause::NewOwner);
                 if init.expected.is_some() {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use oncelog_engine::catalog::TopicPlan;
 use oncelog_engine::coordinator::admin_markers::AdminMarkerAction;
-use oncelog_engine::coordinator::reset::ResetSummary;
+use oncelog_engine::coordinator::reset::BrokerResetSummary;
 use oncelog_engine::partition::AdminMarker;
 use oncelog_engine::txn::TxnState;
 use oncelog_engine::txn::end::{EndCause, MarkerState};
@@ -155,7 +155,7 @@ impl Coordinator {
     }
 
     /// Runs the requests again that were waiting for a transaction that the reset deleted.
-    pub(super) fn on_reset(&mut self, summary: ResetSummary, now: Now, turn: &mut CoordinatorTurn) {
+    pub(super) fn on_reset(&mut self, summary: BrokerResetSummary, now: Now, turn: &mut CoordinatorTurn) {
         for (id, number) in summary.open {
             self.void_seal_attempt(&id, turn);
             self.events.emit(&Event::Discarded { number });

@@ -10,7 +10,7 @@ use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::group::share::letters::REDRIVE_SUFFIX;
 use oncelog_engine::probe::{AbortProbe, ProbeObservation, SentOffset, TxnResults};
-use oncelog_engine::txn::lost::TxnRecords;
+use oncelog_engine::txn::lost::TxnRecordRange;
 use oncelog_engine::txn::{ConsumerOffset, OngoingTxn, TxnClaim, TxnMetadata};
 use oncelog_engine::{GroupId, Now, PartitionId, Refusal};
 use oncelog_metrics::FaultKind;
@@ -71,16 +71,16 @@ impl Coordinator {
     pub(super) fn observe_commit(
         &self,
         open: &OngoingTxn,
-        records: &dyn Fn(PartitionId) -> TxnRecords,
+        records: &dyn Fn(PartitionId) -> TxnRecordRange,
         effects: &mut Effects,
     ) {
         if self.probe().is_none() {
             return;
         }
         let at_most = |part: &PartitionId| match records(*part) {
-            TxnRecords::None => 0,
-            TxnRecords::Between { first, last } => last.saturating_sub(first).saturating_add(1),
-            TxnRecords::Unknown => i64::MAX,
+            TxnRecordRange::None => 0,
+            TxnRecordRange::Between { first, last } => last.saturating_sub(first).saturating_add(1),
+            TxnRecordRange::Unknown => i64::MAX,
         };
         let written = open.parts.iter().filter(|part| at_most(part) > 0);
         let topic = written.filter_map(|part| Some(self.state.catalog().part(*part)?.0.id)).min();

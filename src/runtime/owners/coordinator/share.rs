@@ -3,7 +3,7 @@
 use oncelog_engine::coordinator::offsets::OffsetKey;
 use oncelog_engine::coordinator::share_fetches::{ShareEffects, ShareTurn};
 use oncelog_engine::group::share::DeliveryTally;
-use oncelog_engine::group::share::letters::LetterOrigin;
+use oncelog_engine::group::share::letters::DeadLetterOrigin;
 use oncelog_engine::{Now, ReplyTo};
 
 use super::{Coordinator, Effects};
@@ -76,7 +76,7 @@ impl Coordinator {
         }
         for (OffsetKey { group, part }, buried) in buried {
             if let Some((topic, partition)) = self.state.catalog().part(part) {
-                let origin = LetterOrigin { group, topic: topic.name.clone(), topic_id: topic.id, partition };
+                let origin = DeadLetterOrigin { group, topic: topic.name.clone(), topic_id: topic.id, partition };
                 effects.emit(Event::GivenUp(Box::new((origin, buried))));
             }
         }

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use oncelog_engine::{PartitionId, SortedMap};
 use oncelog_store::StoreError;
-use oncelog_store::damage_notes::{self, DamageNote, DamageNotes, ReadAt, ReadKind};
+use oncelog_store::damage_notes::{self, DamageNote, DamageNotes, ReadKind, RepeatableRead};
 use oncelog_store::disk::{Disk, ReplaceError};
 use oncelog_store::names::{DAMAGE_DIR, DAMAGE_FILE};
 
@@ -138,7 +138,7 @@ impl State {
             return false;
         }
         if known.len() >= limit {
-            finding.note.read = ReadAt { from: 0, kind: ReadKind::Rest };
+            finding.note.read = RepeatableRead { from: 0, kind: ReadKind::Rest };
             if known.iter().any(|it| it.note.read == finding.note.read) {
                 return false;
             }
@@ -177,7 +177,7 @@ impl State {
 /// Recording and reporting.
 impl DamageRegistry {
     /// Returns whether the damage was not known yet. It is durable after the next [`store`](Self::store).
-    pub fn record(&self, part: PartitionId, read: ReadAt, damage: &DataDamage) -> bool {
+    pub fn record(&self, part: PartitionId, read: RepeatableRead, damage: &DataDamage) -> bool {
         let mut state = self.state.lock();
         if !state.add(part, Finding::confirmed(DamageNote { read, damage: damage.clone() })) {
             return false;
@@ -400,10 +400,10 @@ impl DamageRegistry {
         if self.has(part) {
             return Ok(None);
         }
-        let whole = ReadAt { from: 0, kind: ReadKind::Rest };
+        let whole = RepeatableRead { from: 0, kind: ReadKind::Rest };
         Ok(match repeat(part, shared, whole, pause)? {
             Outcome::Failed(note) | Outcome::ScrubFailed(note) => {
-                self.record(part, ReadAt::batch(note.read.from), &note.damage).then_some(note.damage.why)
+                self.record(part, RepeatableRead::batch(note.read.from), &note.damage).then_some(note.damage.why)
             }
             Outcome::Sound | Outcome::Undecided => None,
         })

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use oncelog_engine::batch::CodecBudget;
 use oncelog_engine::{Offset, PartitionId};
 use oncelog_store::StoreError;
-use oncelog_store::damage_notes::{DamageNote, ReadAt, ReadKind};
+use oncelog_store::damage_notes::{DamageNote, ReadKind, RepeatableRead};
 use oncelog_store::log::{LogRead, LogReader, ReadMode, ReadOutcome, SegmentScrub};
 
 use super::ReadPause;
@@ -28,7 +28,7 @@ pub(super) enum Outcome {
 pub(super) fn repeat(
     part: PartitionId,
     shared: &Arc<SharedPartition>,
-    read: ReadAt,
+    read: RepeatableRead,
     pause: ReadPause<'_>,
 ) -> Result<Outcome, ShuttingDown> {
     let readable = ReadableLog::of(part, Arc::clone(shared));
@@ -38,10 +38,10 @@ pub(super) fn repeat(
     };
     let log = OpenLog { readable, reader };
     let from = read.from.max(view.log_start);
-    let read = ReadAt { from, kind: read.kind };
+    let read = RepeatableRead { from, kind: read.kind };
     let within = from..view.high_watermark;
     match read.kind {
-        ReadKind::Opening => log.records(ReadAt::batch(from), from, pause),
+        ReadKind::Opening => log.records(RepeatableRead::batch(from), from, pause),
         ReadKind::Records { until } => log.records(read, until, pause),
         ReadKind::Rest => log.records(read, within.end, pause),
         ReadKind::Time { wanted_ms } => {
@@ -63,7 +63,7 @@ struct OpenLog {
 impl OpenLog {
     /// Reads as a consumer does, at least once and then up to `until`. A failure keeps the rest of the read, because it
     /// may be another one than was found before.
-    fn records(&self, mut read: ReadAt, until: Offset, pause: ReadPause<'_>) -> Result<Outcome, ShuttingDown> {
+    fn records(&self, mut read: RepeatableRead, until: Offset, pause: ReadPause<'_>) -> Result<Outcome, ShuttingDown> {
         loop {
             let next = match self.step(read.from) {
                 Ok(Some(next)) => next,
@@ -103,14 +103,15 @@ impl OpenLog {
                 done => break done.map(drop),
             }
         };
-        let read = ReadAt { from: scrub.reached().max(self.readable.published.log_start), kind: ReadKind::Scrub };
+        let read =
+            RepeatableRead { from: scrub.reached().max(self.readable.published.log_start), kind: ReadKind::Scrub };
         Ok(match self.judge(read, scrubbed) {
             Outcome::Failed(note) | Outcome::ScrubFailed(note) => Outcome::ScrubFailed(note),
             other @ (Outcome::Sound | Outcome::Undecided) => other,
         })
     }
 
-    fn judge(&self, read: ReadAt, done: Result<(), StoreError>) -> Outcome {
+    fn judge(&self, read: RepeatableRead, done: Result<(), StoreError>) -> Outcome {
         match self.readable.validate_read(read.from, done) {
             Ok(()) => Outcome::Sound,
             Err(ReadFailure::Failed(StoreError::Damaged(damage))) => Outcome::Failed(DamageNote { read, damage }),

@@ -13,14 +13,14 @@ use oncelog_store::error::{DamageCause, DataDamage};
 use oncelog_store::log::condemn_dir_of;
 use oncelog_store::log::repair::repair_advice;
 
-use super::load::{PartitionSource, read_again, salvage};
+use super::load::{PartitionOpenArgs, read_again, salvage};
 use super::ownerless::{reply_damaged, reply_gone, reply_unopened};
 use super::published::{Availability, PartitionView, SharedPartition};
 use super::turn::BrokerPhase;
 use super::{PartitionOwner, PartitionSettings, PartitionTurn};
 use crate::events::Event;
 use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, SealReport};
-use crate::owners::backup::{BackupFiles, FilesLookup};
+use crate::owners::backup::{BackupFiles, BackupFilesLookup};
 
 /// A partition in any state. [`turn`](Self::turn) passes messages on to the owner if there is one.
 pub struct PartitionLifecycle {
@@ -81,10 +81,10 @@ pub(crate) fn orphan_marker(producer: Producer, incarnation: i32) -> (u64, Marke
 }
 
 enum LifecycleState {
-    Unloaded(Box<PartitionSource>),
+    Unloaded(Box<PartitionOpenArgs>),
     Loaded(Box<PartitionOwner>),
     /// Holds the reason, and the source so that the files can be deleted with the topic.
-    Damaged(DataDamage, Box<PartitionSource>),
+    Damaged(DataDamage, Box<PartitionOpenArgs>),
     Gone,
 }
 
@@ -92,7 +92,7 @@ impl PartitionLifecycle {
     /// Creates a partition that is opened at its first message.
     pub fn unloaded(
         part: PartitionId,
-        source: PartitionSource,
+        source: PartitionOpenArgs,
         settings: PartitionSettings,
         shared: Arc<SharedPartition>,
     ) -> Self {
@@ -181,7 +181,7 @@ impl PartitionLifecycle {
     pub fn damaged(
         part: PartitionId,
         damage: DataDamage,
-        source: PartitionSource,
+        source: PartitionOpenArgs,
         settings: PartitionSettings,
         shared: Arc<SharedPartition>,
         now: Now,
@@ -243,7 +243,7 @@ impl PartitionLifecycle {
         matches!(self.state, LifecycleState::Unloaded(_))
     }
 
-    pub fn unopened(&self) -> Option<&PartitionSource> {
+    pub fn unopened(&self) -> Option<&PartitionOpenArgs> {
         match &self.state {
             LifecycleState::Unloaded(source) => Some(source),
             LifecycleState::Loaded(_) | LifecycleState::Damaged(..) | LifecycleState::Gone => None,
@@ -258,7 +258,7 @@ impl PartitionLifecycle {
     }
 
     /// Returns the partition's files for a backup. `found` is an earlier lookup, valid while it stays unopened.
-    pub fn files(&self, found: Option<&FilesLookup>) -> FilesLookup {
+    pub fn files(&self, found: Option<&BackupFilesLookup>) -> BackupFilesLookup {
         match (&self.state, found) {
             (LifecycleState::Loaded(owner), _) => Ok(Some(BackupFiles::new(&owner.source, owner.log.span()))),
             (LifecycleState::Unloaded(_), Some(found)) => found.clone(),

@@ -17,21 +17,21 @@ use oncelog_store::disk::Disk;
 use oncelog_store::error::DataDamage;
 use oncelog_store::journal::read_replayed_files;
 use oncelog_store::log::{
-    DirOwner, Log, LogFacts, LogReader, LogVisitor, OpenReport, SegmentScrub, TruncatedTail, TxnIndexes, delete_dir_of,
-    dir_owner, end_of, span_of, write_topic_id,
+    DirOwner, Log, LogFacts, LogOpenReport, LogReader, LogVisitor, SegmentScrub, TruncatedTail, TxnIndexes,
+    delete_dir_of, dir_owner, end_of, span_of, write_topic_id,
 };
 
 use super::published::{Availability, PartitionView, SharedPartition};
 use super::recovery_point::UnverifiedBytes;
-use super::restore_gap::{GapOrder, GapWriter};
+use super::restore_gap::{GapWriter, RestoreGapRequest};
 use super::traffic::TrafficCounter;
 use super::{MemoryState, PartitionOwner, PartitionSettings};
 use crate::messages::PartitionConfig;
-use crate::owners::backup::{BackupFiles, FilesLookup, TailCut};
+use crate::owners::backup::{BackupFiles, BackupFilesLookup, TailTruncation};
 
 /// Everything that is needed to open a partition.
 #[derive(Clone)]
-pub struct PartitionSource {
+pub struct PartitionOpenArgs {
     pub disk: Arc<dyn Disk>,
     pub dir: PathBuf,
     pub topic: Arc<Topic>,
@@ -47,7 +47,7 @@ pub struct PartitionSource {
     /// Why the journal could not be applied to the log, which is then not served beyond `durable_end`.
     pub replay_error: Option<DataDamage>,
     /// Set after a restore, until the log has its gap.
-    pub gap_order: Option<Arc<GapOrder>>,
+    pub gap_order: Option<Arc<RestoreGapRequest>>,
 }
 
 /// Rebuilds a partition's state from its log.
@@ -77,7 +77,7 @@ impl PartitionOwner {
     /// returns. Readers see nothing before [`publish`](Self::publish).
     pub fn load(
         part: PartitionId,
-        mut source: PartitionSource,
+        mut source: PartitionOpenArgs,
         settings: PartitionSettings,
         shared: Arc<SharedPartition>,
         now: Now,
@@ -165,7 +165,7 @@ impl PartitionOwner {
 /// bounds the last stable offset. If the partition was being served, the view also ends at `synced`, the end that this
 /// process knows to be on disk.
 pub(super) fn salvage(
-    source: &PartitionSource,
+    source: &PartitionOpenArgs,
     settings: &PartitionSettings,
     synced: Option<Offset>,
     now: Now,
@@ -210,7 +210,7 @@ impl StateRebuild {
     }
 }
 
-impl PartitionSource {
+impl PartitionOpenArgs {
     pub fn leader_epoch(&self, settings: &PartitionSettings) -> i32 {
         self.topic.leader_epoch(settings.incarnation)
     }
@@ -228,7 +228,7 @@ impl PartitionSource {
     }
 
     /// Finds the files of an unopened partition. Returns `None` if they are missing or belong to another topic.
-    pub fn locate(&self, starts: &Incarnations) -> FilesLookup {
+    pub fn locate(&self, starts: &Incarnations) -> BackupFilesLookup {
         let starts = &self.epochs(starts);
         let found = || match dir_owner(&*self.disk, &self.dir)? {
             DirOwner::Topic(topic) if topic == self.topic.id => {
@@ -265,7 +265,7 @@ impl PartitionSource {
 }
 
 impl PartitionOwner {
-    pub(crate) fn into_source(self) -> PartitionSource {
+    pub(crate) fn into_source(self) -> PartitionOpenArgs {
         self.source
     }
 
@@ -275,7 +275,7 @@ impl PartitionOwner {
 }
 
 /// Succeeds if the reads succeed that the next startup needs for this partition.
-pub(super) fn read_again(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(), StoreError> {
+pub(super) fn read_again(source: &PartitionOpenArgs, settings: &PartitionSettings, now: Now) -> Result<(), StoreError> {
     match source.replay_error {
         Some(_) => read_replayed_files(&*source.disk, &source.dir, source.row.point),
         None => open_once(source, settings, now).map(drop),
@@ -283,7 +283,11 @@ pub(super) fn read_again(source: &PartitionSource, settings: &PartitionSettings,
 }
 
 /// Tries a second time after a failed read, so that a single one does not put the partition into quarantine.
-fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(Log, PartitionState), StoreError> {
+fn open(
+    source: &PartitionOpenArgs,
+    settings: &PartitionSettings,
+    now: Now,
+) -> Result<(Log, PartitionState), StoreError> {
     match open_once(source, settings, now) {
         Err(StoreError::Damaged(damage)) if damage.is_failed_read() => {
             tracing::warn!(why = damage.why, "a partition could not be read and is tried again");
@@ -294,7 +298,7 @@ fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Res
 }
 
 fn open_once(
-    source: &PartitionSource,
+    source: &PartitionOpenArgs,
     settings: &PartitionSettings,
     now: Now,
 ) -> Result<(Log, PartitionState), StoreError> {
@@ -313,7 +317,7 @@ fn open_once(
     let (log, opened) = Log::open(Arc::clone(&source.disk), &source.dir, source.log, facts, &mut rebuild)?;
     log_recovery(source, &opened);
     if let Some(TruncatedTail { path, position, .. }) = &opened.torn {
-        settings.backups.record_cut(TailCut::of(source, path, *position));
+        settings.backups.record_cut(TailTruncation::of(source, path, *position));
     }
     settings.events.metrics().log_verified(opened.scanned_bytes);
     if let Some(epoch) = log.leader_epoch().filter(|epoch| !starts.contains(*epoch)) {
@@ -329,7 +333,7 @@ fn open_once(
 }
 
 /// Logs what recovery did, so that an operator can see what was truncated.
-fn log_recovery(source: &PartitionSource, opened: &OpenReport) {
+fn log_recovery(source: &PartitionOpenArgs, opened: &LogOpenReport) {
     static CACHE_KEPT: Once = Once::new();
     let dir = source.dir.display();
     if let Some(TruncatedTail { path, position, bytes, verdict, kept }) = &opened.torn {
@@ -359,7 +363,7 @@ fn log_recovery(source: &PartitionSource, opened: &OpenReport) {
 
 /// Returns whether the partition's log exists, and removes the files of a deleted topic with the same name. A recovery
 /// point proves that this partition has written a log. Without one, the directory may belong to any topic.
-fn log_exists(source: &PartitionSource) -> Result<bool, StoreError> {
+fn log_exists(source: &PartitionOpenArgs) -> Result<bool, StoreError> {
     let dir = &source.dir;
     let ours = source.topic.id;
     let damaged = |why: String| Err(StoreError::damaged(format!("{}: {why}", dir.display())));

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use oncelog_config::{Config, Durability};
-use oncelog_engine::batch::{AssignedBatch, BatchHeader};
+use oncelog_engine::batch::{BatchHeader, BatchWithOffsets};
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::partition::PartitionState;
 use oncelog_engine::{Now, Offset, PartitionId};
@@ -31,7 +31,7 @@ use oncelog_store::disk::{FlushRoute, FlushedAppends};
 use oncelog_store::error::DataDamage;
 use oncelog_store::log::{Log, SyncJob};
 use oncelog_store::space::DiskSpace;
-use oncelog_store::this_boot::ThisBoot;
+use oncelog_store::this_boot::BootNotesFile;
 
 use crate::events::EventReaders;
 use crate::messages::{Outgoing, PartitionConfig};
@@ -62,7 +62,7 @@ pub struct PartitionSettings {
     pub events: EventReaders,
     pub space: Arc<DiskSpace>,
     pub backups: Arc<BackupState>,
-    pub this_boot: Arc<ThisBoot>,
+    pub this_boot: Arc<BootNotesFile>,
 }
 
 /// A turn is light, and may run in a round, if it appends no more than this.
@@ -84,7 +84,7 @@ pub struct PartitionOwner {
     log: Log,
     shared: Arc<SharedPartition>,
     settings: PartitionSettings,
-    source: load::PartitionSource,
+    source: load::PartitionOpenArgs,
     /// The seals that found no grant, by producer id and transaction number. A grant that waited for the disk can arrive
     /// after its seal, and must not reopen the transaction.
     early_seals: SortedSet<(i64, u64)>,
@@ -130,7 +130,7 @@ pub struct PendingFlush {
     /// Flushes their file.
     pub job: SyncJob,
     /// The batches for the journal, if they are small and within one segment.
-    pub batches: Option<Vec<AssignedBatch>>,
+    pub batches: Option<Vec<BatchWithOffsets>>,
     /// Whether they count as flushed only once the rows of `meta.db` before them are. Markers and transactional batches
     /// depend on those rows. So does the first append after a recovery point, or a log could run far ahead of the last
     /// point that would survive a power cut.
@@ -151,7 +151,7 @@ impl PendingFlush {
             first
         });
         Self {
-            batches: both.filter(|both| AssignedBatch::size_of(both) <= entry_bytes),
+            batches: both.filter(|both| BatchWithOffsets::size_of(both) <= entry_bytes),
             job: self.job.merge(later.job),
             needs_rows: self.needs_rows || later.needs_rows,
             ..later

@@ -1,6 +1,6 @@
 //! The replies of a partition that has no owner, because it is deleted, damaged or cannot be opened yet.
 
-use oncelog_engine::txn::lost::TxnRecords;
+use oncelog_engine::txn::lost::TxnRecordRange;
 use oncelog_engine::{PartitionId, Refusal};
 
 use super::turn::{SEALED_DAMAGED, seal_report};
@@ -45,7 +45,7 @@ fn reply_without_owner(
             to.map(|to| Outgoing::Reply(to, refused))
         }
         PartitionMessage::Seal { id, number, attempt, .. } => {
-            let records = if state == SEALED_UNOPENED { TxnRecords::None } else { TxnRecords::Unknown };
+            let records = if state == SEALED_UNOPENED { TxnRecordRange::None } else { TxnRecordRange::Unknown };
             Some(seal_report(SealedPartition { id, number, attempt, part, state, records }, state))
         }
         PartitionMessage::WriteMarkers(requests) => {

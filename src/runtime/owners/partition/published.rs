@@ -48,12 +48,12 @@ pub struct PartitionView {
     /// The limit for read_committed readers. It is never above the high watermark.
     pub last_stable: Offset,
     /// The transaction that holds the last stable offset back.
-    pub oldest_open: Option<OldestOpen>,
+    pub oldest_open: Option<OldestOpenTxn>,
 }
 
 /// The earliest open transaction of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OldestOpen {
+pub struct OldestOpenTxn {
     pub producer: Producer,
     /// If the coordinator does not know the transaction, this is when its first batch arrived or was recovered.
     pub started_wall_ms: i64,
@@ -79,7 +79,7 @@ impl PartitionView {
         log_start: Offset,
         high_watermark: Offset,
         last_stable: Offset,
-        oldest_open: Option<OldestOpen>,
+        oldest_open: Option<OldestOpenTxn>,
     ) -> Self {
         Self { availability: Availability::Open, log_start, high_watermark, last_stable, oldest_open }
     }
@@ -109,7 +109,7 @@ impl PartitionView {
 
 /// Stable offsets that hold no committed record, as a reader last found them at the end of the log.
 #[derive(Debug, Clone, Default)]
-pub struct EmptyTail {
+pub struct TailWithoutRecords {
     pub offsets: Range<Offset>,
     /// Whether the search has reached a committed record or the log start.
     pub is_whole: bool,
@@ -125,7 +125,7 @@ pub struct SharedPartition {
     pub(super) subscribers: Arc<PartitionSubscribers>,
     reader: Mutex<Option<LogReader>>,
     pub(crate) flushes: Mutex<Flushes>,
-    pub(crate) tail: Mutex<EmptyTail>,
+    pub(crate) tail: Mutex<TailWithoutRecords>,
     producers: AtomicUsize,
     appended_bytes: AtomicU64,
     acknowledged_end: AtomicI64,

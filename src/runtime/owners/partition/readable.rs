@@ -10,7 +10,7 @@ use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_store::StoreError;
 use oncelog_store::log::LogReader;
 
-use crate::owners::partition::published::{Availability, EmptyTail, PartitionView, SharedPartition};
+use crate::owners::partition::published::{Availability, PartitionView, SharedPartition, TailWithoutRecords};
 use crate::owners::partition::subscriptions::PartitionSubscribers;
 
 /// A view of a partition, and the files that belong to it.
@@ -86,11 +86,11 @@ impl ReadableLog {
         self.shared.unused()
     }
 
-    pub(crate) fn tail(&self) -> EmptyTail {
+    pub(crate) fn tail(&self) -> TailWithoutRecords {
         self.shared.tail.lock().clone()
     }
 
-    pub(crate) fn set_tail(&self, tail: EmptyTail) {
+    pub(crate) fn set_tail(&self, tail: TailWithoutRecords) {
         *self.shared.tail.lock() = tail;
     }
 

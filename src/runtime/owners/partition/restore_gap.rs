@@ -4,19 +4,19 @@ use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::check::TimestampType;
 use oncelog_engine::batch::marker::{self, TxnMarker};
 use oncelog_engine::log::incarnations::wall_ms_of;
-use oncelog_engine::log::loss::{LastBatch, LogLoss};
-use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap};
+use oncelog_engine::log::loss::{LastBatchKind, LogLoss};
+use oncelog_engine::log::restore_gaps::{RestoreGap, RestoreGapKind};
 use oncelog_engine::partition::PartitionState;
 use oncelog_engine::{Now, Offset, Outcome, Producer, SortedMap};
 use oncelog_store::StoreError;
 use oncelog_store::log::Log;
 
 use super::PartitionSettings;
-use super::load::PartitionSource;
+use super::load::PartitionOpenArgs;
 
 /// What startup knows about a log that may need a gap.
 #[derive(Debug, Clone)]
-pub struct GapOrder {
+pub struct RestoreGapRequest {
     pub losses: Vec<LogLoss>,
     /// The marker's producer, which has no transaction.
     pub producer: Producer,
@@ -25,10 +25,10 @@ pub struct GapOrder {
 }
 
 pub(super) struct GapWriter<'a> {
-    pub(super) order: &'a GapOrder,
+    pub(super) order: &'a RestoreGapRequest,
     pub(super) log: &'a mut Log,
     pub(super) engine: &'a mut PartitionState,
-    pub(super) source: &'a PartitionSource,
+    pub(super) source: &'a PartitionOpenArgs,
     pub(super) settings: &'a PartitionSettings,
     pub(super) now: Now,
 }
@@ -43,11 +43,11 @@ impl GapWriter<'_> {
         let end = self.log.end_of_records()?;
         let rate = || Ok::<_, StoreError>(self.log.peak_rate()?.max(self.average_rate(end, loss.since_wall_ms)));
         let has_open = self.engine.first_unstable().is_some();
-        let kind = loss.kind(if has_open { LastBatch::Transactional } else { self.log.last_batch()? });
+        let kind = loss.kind(if has_open { LastBatchKind::Transactional } else { self.log.last_batch()? });
         let Some(marker) = loss.marker(kind, end, self.now.wall_ms, &rate)? else { return Ok(()) };
         let start = match kind {
-            GapKind::Open | GapKind::Hidden => end,
-            GapKind::Refusing => self.end_without_aborted(end)?,
+            RestoreGapKind::Open | RestoreGapKind::Hidden => end,
+            RestoreGapKind::Refusing => self.end_without_aborted(end)?,
         };
         let gap = RestoreGap { start, marker: marker.max(self.log.next_offset()), note: loss.note, kind };
         self.log.leave_gap(gap, self.source.leader_epoch(self.settings), self.now.wall_ms)?;

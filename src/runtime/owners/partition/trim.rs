@@ -13,7 +13,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::RetentionLimits;
 use oncelog_engine::{Now, Offset, Refusal, ReplyTo};
 use oncelog_store::StoreError;
-use oncelog_store::log::{DroppedSegments, FilesLeft, RecoveryPoint};
+use oncelog_store::log::{DroppedSegments, RecoveryPoint, UndeletedFiles};
 
 use super::turn::{DeferredSend, TurnBuffer};
 use super::{PartitionOwner, PartitionTurn};
@@ -232,7 +232,7 @@ impl PartitionOwner {
         }
         let left = self.log.unlink(UNLINKED_AT_ONCE);
         let more = match left {
-            Ok(left) => left == FilesLeft::More,
+            Ok(left) => left == UndeletedFiles::More,
             Err(error) => {
                 tracing::warn!(part = self.part.0, %error, "a file below the log start is left behind");
                 true

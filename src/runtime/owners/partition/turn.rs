@@ -15,17 +15,17 @@ use super::MemoryState;
 use smallvec::SmallVec;
 
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::{AssignedBatch, BatchHeader, marker};
+use oncelog_engine::batch::{BatchHeader, BatchWithOffsets, marker};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::{
-    AbortedTxn, AdminMarker, AdmittedBatch, AppendedMarker, MarkerRequest, MarkerStep, NotAdmitted, WriteGrant,
+    AbortedTxn, AdminMarker, AdmittedBatch, AppendedMarker, BatchRefusal, MarkerRequest, MarkerStep, WriteGrant,
 };
 use oncelog_engine::{Now, Offset, Refusal, ReplyTo};
 use oncelog_store::StoreError;
 use oncelog_store::log::AppendResult;
 
 use super::producer_count::expiry_interval_ms;
-use super::published::{OldestOpen, PartitionView};
+use super::published::{OldestOpenTxn, PartitionView};
 use super::traffic::Counted;
 use super::{PartitionOwner, PartitionTurn, PendingFlush};
 use crate::events::Event;
@@ -46,7 +46,7 @@ type Few<T> = SmallVec<[T; 4]>;
 /// Everything that a turn collects before its one write.
 #[derive(Default)]
 pub(super) struct TurnBuffer {
-    pub(super) batches: Vec<AssignedBatch>,
+    pub(super) batches: Vec<BatchWithOffsets>,
     aborted: Vec<AbortedTxn>,
     pub(super) deferred: Few<DeferredSend>,
     /// The replies to send if the write fails.
@@ -326,7 +326,7 @@ impl PartitionOwner {
                 let txn_no = self.engine.granted_txn(append.header.producer_id);
                 (Reply::Duplicate(Box::new(DuplicateBatch { produced, txn_no })), Until::Synced)
             }
-            Err(NotAdmitted::Refused(refusal)) => {
+            Err(BatchRefusal::Refused(refusal)) => {
                 self.settings.events.count_refused_batch(refusal);
                 let log_start = self.engine.log_start();
                 let reply = match append.origin.and_then(|_| self.engine.contradicted_txn(&append.header, refusal)) {
@@ -335,16 +335,16 @@ impl PartitionOwner {
                 };
                 (reply, Until::Synced)
             }
-            Err(NotAdmitted::Unverified) => (Reply::Unverified, Until::Nothing),
-            Err(NotAdmitted::Deciding) => (Reply::Refused(Refusal::ConcurrentTransactions), Until::Nothing),
+            Err(BatchRefusal::Unverified) => (Reply::Unverified, Until::Nothing),
+            Err(BatchRefusal::Deciding) => (Reply::Refused(Refusal::ConcurrentTransactions), Until::Nothing),
         };
         let Some(to) = append.to else { return };
         // Replies about the grant hold even if the write fails. Any other reply may depend on this turn's batches,
         // including the refusal of a sequence.
         let unwritten = match admitted {
-            Err(NotAdmitted::Unverified) => Reply::Unverified,
-            Err(NotAdmitted::Deciding) => Reply::Refused(Refusal::ConcurrentTransactions),
-            Ok(_) | Err(NotAdmitted::Refused(_)) => Reply::Refused(Refusal::KafkaStorageError),
+            Err(BatchRefusal::Unverified) => Reply::Unverified,
+            Err(BatchRefusal::Deciding) => Reply::Refused(Refusal::ConcurrentTransactions),
+            Ok(_) | Err(BatchRefusal::Refused(_)) => Reply::Refused(Refusal::KafkaStorageError),
         };
         buffer.on_failure.push((to, unwritten));
         let outgoing = Outgoing::Reply(to, reply);
@@ -352,8 +352,8 @@ impl PartitionOwner {
     }
 
     /// Gives the batch its offset and leader epoch, and the broker's time if the topic uses LogAppendTime.
-    fn assigned(&self, append: &AppendRequest, base_offset: i64, now: Now) -> AssignedBatch {
-        let assigned = AssignedBatch::new(append.batch.clone(), base_offset, self.shared.leader_epoch);
+    fn assigned(&self, append: &AppendRequest, base_offset: i64, now: Now) -> BatchWithOffsets {
+        let assigned = BatchWithOffsets::new(append.batch.clone(), base_offset, self.shared.leader_epoch);
         if append.timestamp_type == TimestampType::LogAppendTime { assigned.stamped(now.wall_ms) } else { assigned }
     }
 
@@ -406,7 +406,7 @@ impl PartitionOwner {
     fn buffer_marker(&self, marker: &marker::TxnMarker, written: &AppendedMarker, now: Now, buffer: &mut TurnBuffer) {
         let stamped = self.source.timestamp_type == TimestampType::LogAppendTime;
         let bytes = marker::write(marker, written.offset, self.shared.leader_epoch, now.wall_ms, stamped);
-        buffer.batches.push(AssignedBatch::marker(&bytes));
+        buffer.batches.push(BatchWithOffsets::marker(&bytes));
         buffer.counted.push(Counted::marker(marker.producer, marker.outcome));
         buffer.aborted.extend(written.aborted);
         buffer.marker_end = Some(self.engine.log_end());
@@ -526,7 +526,8 @@ impl PartitionOwner {
         let log_end = self.engine.log_end();
         let last_stable = self.engine.first_unstable().unwrap_or(log_end).min(log_end);
         let oldest = self.engine.open_transactions().next();
-        let oldest = oldest.map(|open| OldestOpen { producer: open.producer, started_wall_ms: open.started_wall_ms });
+        let oldest =
+            oldest.map(|open| OldestOpenTxn { producer: open.producer, started_wall_ms: open.started_wall_ms });
         PartitionView::open(self.engine.log_start(), log_end, last_stable, oldest).visible_in(&self.log.reader())
     }
 }

@@ -12,12 +12,12 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use oncelog_engine::{Offset, Refusal};
 use oncelog_store::StoreError;
-use oncelog_store::damage_notes::ReadAt;
+use oncelog_store::damage_notes::RepeatableRead;
 use oncelog_store::log::{
     BatchDelivery, BatchSelection, LogRead, LogReader, ReadMode, ReadOutcome, SegmentExtent, SkippedBytes,
 };
 
-use super::{ColdTurn, ReadPortion, ReadRange, ReservedMemory, portion};
+use super::{DownloadPermit, ReadPortion, ReadRange, ReservedMemory, portion};
 use crate::owners::partition::readable::ReadableLog;
 use crate::reading::FetchReader;
 
@@ -31,7 +31,7 @@ pub enum SelectedBatches {
     Read(ReadPortion),
     /// Whole batches, and the offset after the last of them.
     File(FileTransfer, Offset),
-    /// The batches may have to be downloaded, which takes a [`ColdTurn`].
+    /// The batches may have to be downloaded, which takes a [`DownloadPermit`].
     Cold,
 }
 
@@ -107,14 +107,14 @@ impl FetchReader {
         range: ReadRange,
         mut selector: BatchSelector,
         reserved: &mut ReservedMemory,
-        turn: Option<&ColdTurn>,
+        turn: Option<&DownloadPermit>,
     ) -> Result<SelectedBatches, Refusal> {
         let permit = Arc::clone(&self.reads.transfers).try_acquire_owned();
         if permit.is_err() {
             selector.delivery = BatchDelivery::InMemory;
         }
         let from = range.from;
-        let at = ReadAt::batch(from);
+        let at = RepeatableRead::batch(from);
         let cached = selector.select(&readable.reader()?, &range.request(ReadMode::NoWait));
         let mut selection = self.checked(readable, at, cached).await?;
         if matches!(selection, BatchSelection::Read(ReadOutcome::WouldBlock)) {

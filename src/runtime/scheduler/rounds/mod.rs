@@ -34,7 +34,7 @@ use tokio::runtime::{Handle, Runtime};
 
 use oncelog_clock::Clock;
 
-use crate::scheduler::gathering::{CommitWaiters, Counts};
+use crate::scheduler::gathering::{CommitWaiterCount, Counts};
 use crate::scheduler::inbox::CoordinatorInbox;
 use crate::scheduler::partitions::PartitionSlot;
 use crate::scheduler::router::Router;
@@ -52,7 +52,7 @@ const STALL_MS: i64 = 50;
 /// The work that waits for the next round.
 #[derive(Default)]
 pub struct RoundQueue {
-    pub commit_waiters: CommitWaiters,
+    pub commit_waiters: CommitWaiterCount,
     queue: Mutex<Queue>,
     runtimes: OnceLock<Runtimes>,
     /// Until then, turns are left to the other threads. See [`STALL_MS`].

@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub use pass::{CompactionPass, CompactionStep, PassLimits};
-pub use swap::{CompactionChange, SwapSizes, is_swap_file};
+pub use swap::{CompactionChange, SegmentSwapSizes, is_swap_file};
 pub(super) use swap::{SwapGate, SwapRemains};
 
 use oncelog_engine::Offset;

@@ -5,7 +5,7 @@
 
 use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::thin::{KeyId, each_record};
-use oncelog_engine::compaction::{FilterError, KeyMap, SupersededRecords};
+use oncelog_engine::compaction::{CompactionKeyMap, FilterError, SupersededRecords};
 use oncelog_engine::{Offset, SortedMap};
 
 use super::pass::PassLimits;
@@ -14,7 +14,7 @@ use super::source::Batches;
 use crate::StoreError;
 
 pub(super) struct Overflow {
-    map: KeyMap,
+    map: CompactionKeyMap,
     runs: Runs,
     /// The entry that was merged last.
     previous: Option<KeyEntry>,
@@ -29,7 +29,7 @@ impl Overflow {
     /// A quarter of the memory goes to the bits, which is two records for each byte of the whole.
     pub(super) fn new(runs: Runs, limits: &PassLimits) -> Self {
         let bit_bytes = limits.map_bytes / 4;
-        let map = KeyMap::new(limits.map_bytes.saturating_sub(bit_bytes), limits.seed);
+        let map = CompactionKeyMap::new(limits.map_bytes.saturating_sub(bit_bytes), limits.seed);
         Self {
             map,
             runs,

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::thin::each_record;
 use oncelog_engine::compaction::{
-    BatchContext, BatchFate, CompactionConfig, CompactionProgress, FilterError, FilterRules, KeyMap, LastWrite,
-    RecordFilter, SupersededRecords,
+    BatchFate, CompactedBatchFacts, CompactionConfig, CompactionFilter, CompactionKeyMap, CompactionProgress,
+    CompactionRules, FilterError, LastWrite, SupersededRecords,
 };
 use oncelog_engine::log::segments::relative;
 use oncelog_engine::{Offset, SortedMap};
@@ -59,14 +59,14 @@ pub struct CompactionPass {
     end: Offset,
     /// The end of the last segment that is known to have gaps.
     gaps_end: Offset,
-    rules: FilterRules,
+    rules: CompactionRules,
     /// The offset at which the map was full, once it has been.
     full_at: Option<Offset>,
     has_mapped_again: bool,
     /// See [`Overflow::firsts`].
     firsts: SortedMap<Offset, i64>,
     aborted: AbortedLookup,
-    filter: RecordFilter,
+    filter: CompactionFilter,
     phase: Phase,
     /// The position in `segments` of the segment that is being read, or that is next.
     at: usize,
@@ -91,7 +91,7 @@ enum Phase {
 struct Merge {
     first: usize,
     /// The filter as it was before the merge.
-    filter: RecordFilter,
+    filter: CompactionFilter,
     /// Most segments of a compacted log do not change. So nothing is written until a change shows, and the merge is then
     /// read again from its start.
     output: Option<Output>,
@@ -112,8 +112,8 @@ impl CompactionPass {
     ) -> Self {
         let segments = reader.shared.segments();
         let before = *reader.shared.progress.lock();
-        let rules = FilterRules {
-            map: KeyMap::new(limits.map_bytes, limits.seed),
+        let rules = CompactionRules {
+            map: CompactionKeyMap::new(limits.map_bytes, limits.seed),
             superseded: SupersededRecords::default(),
             map_end: end,
             clean_end: before.clean_end,
@@ -137,7 +137,7 @@ impl CompactionPass {
             gaps_end: before.gaps_end,
             end,
             aborted: AbortedLookup::default(),
-            filter: RecordFilter::default(),
+            filter: CompactionFilter::default(),
             phase: Phase::Mapping,
             batches: None,
             replaced: Vec::new(),
@@ -240,7 +240,7 @@ impl CompactionPass {
     }
 
     fn begin_numbering(&mut self, Batches { chain, .. }: &Batches) -> Result<CompactionStep, StoreError> {
-        self.rules.map = KeyMap::new(0, self.limits.seed);
+        self.rules.map = CompactionKeyMap::new(0, self.limits.seed);
         let runs = Runs::create(&chain.segment.location, chain.segment.base, self.limits.low_free_bytes)?;
         self.at = self.first_segment();
         self.phase = Phase::Numbering(Box::new(Overflow::new(runs, &self.limits)));
@@ -280,7 +280,7 @@ impl CompactionPass {
 
     /// Goes back to the map, and this time as far as that reaches. The next pass continues from there.
     fn map_again(&mut self) -> CompactionStep {
-        self.rules.map = KeyMap::new(self.limits.map_bytes, self.limits.seed);
+        self.rules.map = CompactionKeyMap::new(self.limits.map_bytes, self.limits.seed);
         self.at = first_dirty(&self.segments, &self.before);
         self.phase = Phase::Mapping;
         self.has_mapped_again = true;
@@ -336,7 +336,7 @@ impl CompactionPass {
         let is_aborted = self.aborted.holds(&self.reader, &header)?;
         let first_record =
             self.firsts.get(&batches.chain.segment.base).map(|first| first.saturating_add(batches.records.start));
-        let place = BatchContext { is_aborted, ends_segment: batches.is_done() && !merges, first_record };
+        let place = CompactedBatchFacts { is_aborted, ends_segment: batches.is_done() && !merges, first_record };
         let fate = self.filter.apply(batches.bytes()?, &header, place, &self.rules);
         let fate = fate.map_err(|error| batches.chain.segment.damaged(batches.pos, &error.to_string()))?;
         // A rewritten segment has no transaction index, because no aborted record is left below its end (T-554).

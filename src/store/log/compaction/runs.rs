@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use oncelog_engine::Offset;
 use oncelog_engine::batch::thin::KeyId;
-use oncelog_engine::compaction::KeyMap;
+use oncelog_engine::compaction::CompactionKeyMap;
 use oncelog_engine::log::segments::FileKind;
 
 use super::output::{SYNC_BYTES, free_bytes};
@@ -75,7 +75,7 @@ impl Runs {
     }
 
     /// Moves the map's entries into a new run.
-    pub(super) fn add(&mut self, map: &mut KeyMap) -> Result<(), StoreError> {
+    pub(super) fn add(&mut self, map: &mut CompactionKeyMap) -> Result<(), StoreError> {
         if free_bytes(&self.location)?.saturating_sub(as_u64(map.bytes())) < self.spared_bytes {
             return Err(StoreError::Full(format!("{} do not fit", self.label)));
         }

@@ -56,8 +56,8 @@ impl CompactionChange {
         Self { reader: reader.clone(), progress, replacement }
     }
 
-    pub fn sizes(&self) -> SwapSizes {
-        let sizes = |new: &Replacement| SwapSizes {
+    pub fn sizes(&self) -> SegmentSwapSizes {
+        let sizes = |new: &Replacement| SegmentSwapSizes {
             old_bytes: new.old.iter().map(|old| old.bytes()).sum(),
             new_bytes: new.stats.bytes,
         };
@@ -67,7 +67,7 @@ impl CompactionChange {
 
 /// The size of the replaced segments, and that of their replacement.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct SwapSizes {
+pub struct SegmentSwapSizes {
     pub old_bytes: u64,
     pub new_bytes: u64,
 }

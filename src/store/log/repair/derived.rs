@@ -19,7 +19,7 @@ use crate::log::recovery_point::{replace, snapshots};
 use crate::log::replay::read_snapshot;
 use crate::log::segment::{LogDir, remove_if_there};
 use crate::log::window::{Peeked, Walked, as_u64};
-use crate::log::{LogFacts, RecoveryPoint, TxnIndexCopies};
+use crate::log::{LogFacts, RecoveryPoint, TxnIndexTrimmer};
 use crate::names::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, PROGRESS_FILE};
 
 pub(super) fn prepare_dir(location: &LogDir, topic: TopicId) -> Result<(), StoreError> {
@@ -52,7 +52,7 @@ pub(super) fn rebuild(
     let engine = PartitionState::new(first, first);
     let epochs = LeaderEpochs::default();
     let mut replayed = Replayed { engine, epochs, point: facts.point, synced_at: None };
-    let mut indexes = TxnIndexCopies::default();
+    let mut indexes = TxnIndexTrimmer::default();
     for base in &bases {
         let (aborted, gaps) = replayed.segment(location, *base, end)?;
         put(location, *base, FileKind::TransactionIndex, &indexes.trim(*base, &aborted, Some(listed_end)))?;

@@ -16,7 +16,7 @@ use super::pieces::{MAX_BATCH_BYTES, Stored, outcome_of, read, window, with_fron
 use super::rewrite::{Edit, Part};
 use super::source::{BackupSource, Offer};
 use super::survey::{Found, Hole, Survey};
-use super::{LogPlan, LogState, LossPolicy, MendKind, RepairStep};
+use super::{LogRepairPlan, LossPolicy, RepairInputs, RepairKind, RepairStep};
 use crate::StoreError;
 use crate::log::recover::next_valid_batch;
 use crate::log::tail::is_unfinished;
@@ -41,15 +41,19 @@ struct Loss {
 
 struct Planner<'a> {
     files: &'a Files,
-    state: &'a LogState<'a>,
+    state: &'a RepairInputs<'a>,
     source: Option<BackupSource>,
     outcomes: Outcomes<'a>,
     losses: Vec<Loss>,
-    plan: LogPlan,
+    plan: LogRepairPlan,
 }
 
-pub(super) fn plan(files: &Files, state: &LogState<'_>, source: Option<BackupSource>) -> Result<LogPlan, StoreError> {
-    let plan = LogPlan { gaps_end: files.layout.gaps_end, ..LogPlan::default() };
+pub(super) fn plan(
+    files: &Files,
+    state: &RepairInputs<'_>,
+    source: Option<BackupSource>,
+) -> Result<LogRepairPlan, StoreError> {
+    let plan = LogRepairPlan { gaps_end: files.layout.gaps_end, ..LogRepairPlan::default() };
     let outcomes = Outcomes::new(&files.evidence, state);
     let mut planner = Planner { files, state, source, outcomes, losses: Vec::new(), plan };
     planner.missing_front()?;
@@ -61,7 +65,7 @@ pub(super) fn plan(files: &Files, state: &LogState<'_>, source: Option<BackupSou
         match found {
             Found::Batch(batch) if !files.layout.is_known(batch.header.leader_epoch) => {
                 let why = "it was written by a later start than meta.db knows of: put the newer meta.db back";
-                return Ok(LogPlan::refused(why.to_owned()));
+                return Ok(LogRepairPlan::refused(why.to_owned()));
             }
             Found::Batch(batch) => planner.batch(&batch)?,
             Found::Hole(hole) => planner.hole(hole)?,
@@ -95,7 +99,7 @@ impl Planner<'_> {
         if last < end && (is_named || last < self.plan.gaps_end) {
             let needs = edits.last().map_or(LossPolicy::Refuse, |edit| edit.needs);
             edits.push(Edit { segment: end, bytes: 0..0, with: Vec::new(), needs });
-            self.note(end, 0, end..end, MendKind::InPlace);
+            self.note(end, 0, end..end, RepairKind::InPlace);
         }
     }
 
@@ -123,7 +127,7 @@ impl Planner<'_> {
             CrashTail::MayBeTorn => {
                 let bytes = pos..window.end();
                 self.plan.edits.0.push(Edit { segment, bytes, with: Vec::new(), needs: LossPolicy::Accept });
-                self.note(segment, pos, offset..offset, MendKind::Truncated);
+                self.note(segment, pos, offset..offset, RepairKind::Truncated);
                 self.note_unnamed(offset..Offset::MAX);
             }
         }
@@ -145,7 +149,7 @@ impl Planner<'_> {
             let bytes = batch.bytes.start..batch.bytes.start.saturating_add(as_u64(FRONT_BYTES));
             let with = vec![Part::Bytes(front(&header).to_vec())];
             self.plan.edits.0.push(Edit { segment, bytes, with, needs: LossPolicy::Refuse });
-            self.note(segment, batch.bytes.start, header.base_offset..header.next_offset(), MendKind::InPlace);
+            self.note(segment, batch.bytes.start, header.base_offset..header.next_offset(), RepairKind::InPlace);
         }
         self.outcomes.batch(&header, batch.outcome);
         self.plan.end = header.next_offset();
@@ -153,7 +157,7 @@ impl Planner<'_> {
     }
 
     /// Adds to the list for the operator, where neighbors of one kind are joined.
-    fn note(&mut self, segment: Offset, pos: u64, offsets: Range<Offset>, kind: MendKind) {
+    fn note(&mut self, segment: Offset, pos: u64, offsets: Range<Offset>, kind: RepairKind) {
         match self.plan.mends.last_mut() {
             Some(last) if last.kind == kind && last.offsets.end >= offsets.start => {
                 last.offsets.end = last.offsets.end.max(offsets.end);
@@ -193,10 +197,10 @@ impl Planner<'_> {
             self.take_backup(&hole, is_log_end)?;
             self.plan.end = hole.offsets.end;
         } else if !hole.bytes.is_empty() {
-            self.note(segment, hole.bytes.start, hole.offsets.start..hole.offsets.start, MendKind::InPlace);
+            self.note(segment, hole.bytes.start, hole.offsets.start..hole.offsets.start, RepairKind::InPlace);
         }
         let mut mends = self.plan.mends.iter().rev().take_while(|mend| mend.offsets.end > start);
-        let needs = if mends.any(|mend| matches!(mend.kind, MendKind::Lost(_))) {
+        let needs = if mends.any(|mend| matches!(mend.kind, RepairKind::Lost(_))) {
             LossPolicy::Accept
         } else {
             LossPolicy::Refuse
@@ -244,13 +248,13 @@ impl Planner<'_> {
         let within = hole.offsets.start..if is_adrift { hole.offsets.end } else { header.next_offset() };
         let source = self.source.as_mut().filter(|_| has_records || is_adrift);
         let (header, kind) = match source.map(|source| source.confirm(&batch, &within)).transpose()? {
-            Some(Ok(confirmed)) => (confirmed, MendKind::FromBackup),
-            found if has_records => (header, MendKind::Lost(found.and_then(Result::err))),
-            Some(Err(_)) | None => (header, MendKind::InPlace),
+            Some(Ok(confirmed)) => (confirmed, RepairKind::FromBackup),
+            found if has_records => (header, RepairKind::Lost(found.and_then(Result::err))),
+            Some(Err(_)) | None => (header, RepairKind::InPlace),
         };
         let mut batch = with_front(&batch, &header);
         let mut offsets = header.base_offset..header.next_offset();
-        if matches!(kind, MendKind::Lost(_)) {
+        if matches!(kind, RepairKind::Lost(_)) {
             if is_adrift {
                 offsets = hole.offsets.start..hole.after.map_or(offsets.end, |_| hole.offsets.end);
             }
@@ -337,12 +341,12 @@ impl Planner<'_> {
             false => Part::Backup(batch.segment, batch.bytes.clone()),
         });
         self.outcomes.batch(&batch.header, batch.outcome);
-        self.note(hole.segment, hole.bytes.start, reached..batch.header.next_offset(), MendKind::FromBackup);
+        self.note(hole.segment, hole.bytes.start, reached..batch.header.next_offset(), RepairKind::FromBackup);
         Ok(batch.header.next_offset())
     }
 
     fn lose(&mut self, hole: &Hole, offsets: Range<Offset>, why: Option<&'static str>) -> Result<(), StoreError> {
-        self.note(hole.segment, hole.bytes.start, offsets.clone(), MendKind::Lost(why));
+        self.note(hole.segment, hole.bytes.start, offsets.clone(), RepairKind::Lost(why));
         let data = self.lone_data_batch(hole)?.filter(|_| offsets == hole.offsets);
         if let Some((header, bytes)) = data.as_ref().filter(|(header, _)| self.outcomes.is_next(header)) {
             self.outcomes.emptied(header);
@@ -413,7 +417,7 @@ impl Planner<'_> {
         }
     }
 
-    fn finish(self) -> LogPlan {
+    fn finish(self) -> LogRepairPlan {
         let Self { files, state, outcomes, losses, mut plan, .. } = self;
         let resolved = outcomes.finish();
         let synced = state.facts.point.map_or(0, |point| point.synced_offset);

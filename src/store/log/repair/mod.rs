@@ -2,7 +2,7 @@
 //!
 //! [`plan`] only reads. It walks the log (`survey.rs`, `pieces.rs`) and fills each hole (`fill.rs`) from the damaged bytes
 //! themselves, from a backup (`source.rs`), or with a gap and the markers that were lost in it (`outcomes.rs`).
-//! [`LogPlan::apply`] then replaces whole segments (`rewrite.rs`) and brings the other files in line (`derived.rs`).
+//! [`LogRepairPlan::apply`] then replaces whole segments (`rewrite.rs`) and brings the other files in line (`derived.rs`).
 //!
 //! Each step is atomic, and the files that tell of lost markers change only after the last segment. A new plan after a
 //! crash therefore finishes the job. No broker may start in between.
@@ -46,7 +46,7 @@ pub fn repair_advice(is_cluster: bool) -> &'static str {
 }
 
 /// What `meta.db`, the journal and the operator say about a log.
-pub struct LogState<'a> {
+pub struct RepairInputs<'a> {
     pub topic: TopicId,
     pub facts: LogFacts<'a>,
     /// Whether the log was ever part of a transaction.
@@ -70,7 +70,7 @@ pub struct ChosenOutcome {
     pub outcome: Option<Outcome>,
 }
 
-impl<'a> LogState<'a> {
+impl<'a> RepairInputs<'a> {
     /// Collects what the rows and the operator say about the log of `part` in `dir`.
     pub fn of(
         rows: &LoadedRows,
@@ -109,11 +109,11 @@ pub struct RepairStep {
     /// The segment's file and the position in it.
     pub place: (PathBuf, u64),
     pub offsets: Range<Offset>,
-    pub kind: MendKind,
+    pub kind: RepairKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MendKind {
+pub enum RepairKind {
     /// The batch is put right from its own bytes and those around it.
     InPlace,
     FromBackup,
@@ -154,7 +154,7 @@ pub enum LossPolicy {
 
 /// The repair of one log.
 #[derive(Default)]
-pub struct LogPlan {
+pub struct LogRepairPlan {
     pub mends: Vec<RepairStep>,
     /// The markers that are written among lost offsets: offset, producer id and outcome.
     pub markers: Vec<(Offset, i64, Outcome)>,
@@ -176,16 +176,16 @@ pub struct LogPlan {
 pub fn plan(
     disk: &Arc<dyn Disk>,
     dir: &Path,
-    state: &LogState<'_>,
+    state: &RepairInputs<'_>,
     backup: Option<(&Arc<dyn Disk>, &Path)>,
-) -> Result<LogPlan, StoreError> {
+) -> Result<LogRepairPlan, StoreError> {
     let location = |disk: &Arc<dyn Disk>, dir: &Path| LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
     let files = files::Files::read(location(disk, dir), &state.facts)?;
     let source = backup.map(|(disk, dir)| files.source(location(disk, dir))).transpose()?;
     fill::plan(&files, state, source)
 }
 
-impl LogPlan {
+impl LogRepairPlan {
     /// The plan for a log that cannot be repaired.
     pub fn refused(why: String) -> Self {
         Self { obstacle: Some(why), ..Self::default() }
@@ -193,7 +193,7 @@ impl LogPlan {
 
     /// Whether the plan gives up any offsets.
     pub fn has_losses(&self) -> bool {
-        self.mends.iter().any(|mend| matches!(mend.kind, MendKind::Lost(_) | MendKind::Truncated))
+        self.mends.iter().any(|mend| matches!(mend.kind, RepairKind::Lost(_) | RepairKind::Truncated))
     }
 
     /// Whether [`apply`](Self::apply) leaves a sound log.
@@ -212,7 +212,7 @@ impl LogPlan {
         &self,
         disk: &Arc<dyn Disk>,
         dir: &Path,
-        state: &LogState<'_>,
+        state: &RepairInputs<'_>,
         backup: Option<(&Arc<dyn Disk>, &Path)>,
         damaged: &[PathBuf],
     ) -> Result<Option<RecoveryPoint>, StoreError> {
@@ -227,7 +227,7 @@ impl LogPlan {
         &self,
         disk: &Arc<dyn Disk>,
         dir: &Path,
-        state: &LogState<'_>,
+        state: &RepairInputs<'_>,
         backup: Option<(&Arc<dyn Disk>, &Path)>,
     ) -> Result<(), StoreError> {
         let location = LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };

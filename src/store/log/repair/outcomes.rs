@@ -9,7 +9,7 @@ use oncelog_engine::batch::{BatchHeader, add_sequence};
 use oncelog_engine::partition::{AbortedTxn, OpenTransaction};
 use oncelog_engine::{Offset, Outcome, Producer, SortedMap};
 
-use super::{IncompleteTxn, LogState, UnknownOutcome};
+use super::{IncompleteTxn, RepairInputs, UnknownOutcome};
 
 /// What a log's other files say about its transactions.
 #[derive(Default)]
@@ -61,7 +61,7 @@ struct Wanted {
 
 pub(super) struct Outcomes<'a> {
     evidence: &'a Evidence,
-    state: &'a LogState<'a>,
+    state: &'a RepairInputs<'a>,
     /// The lost offsets that may have had markers, in order.
     losses: Vec<Range<Offset>>,
     writers: SortedMap<i64, Writer>,
@@ -82,7 +82,7 @@ pub(super) struct Resolved {
 }
 
 impl<'a> Outcomes<'a> {
-    pub(super) fn new(evidence: &'a Evidence, state: &'a LogState<'a>) -> Self {
+    pub(super) fn new(evidence: &'a Evidence, state: &'a RepairInputs<'a>) -> Self {
         let losses = Vec::new();
         let writers = SortedMap::new();
         let open = SortedMap::new();

@@ -6,7 +6,7 @@ use std::path::Path;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::{Offset, Outcome};
 
-use super::{IncompleteTxn, LogPlan, LossPolicy, MendKind, RepairStep, UnknownOutcome};
+use super::{IncompleteTxn, LogRepairPlan, LossPolicy, RepairKind, RepairStep, UnknownOutcome};
 
 /// What the lines depend on, besides the plan.
 pub struct ReportWording<'a> {
@@ -19,7 +19,7 @@ pub struct ReportWording<'a> {
     pub if_open: &'static str,
 }
 
-impl LogPlan {
+impl LogRepairPlan {
     /// Says what is done about each damaged place of the log in `dir`, and what that means for its transactions.
     pub fn lines(&self, dir: &Path, wording: &ReportWording<'_>) -> Vec<String> {
         let dir = dir.display().to_string();
@@ -64,17 +64,17 @@ impl LogPlan {
         let place = format!("{} at byte {byte}", path.display());
         let named = offsets_text(offsets);
         match kind {
-            MendKind::InPlace if offsets.is_empty() => format!("put right: {place}: no offsets are missing"),
-            MendKind::InPlace => format!("put right: {place}: {named}, from what is left of the batch"),
-            MendKind::FromBackup if self.is_complete(wording.losses) => {
+            RepairKind::InPlace if offsets.is_empty() => format!("put right: {place}: no offsets are missing"),
+            RepairKind::InPlace => format!("put right: {place}: {named}, from what is left of the batch"),
+            RepairKind::FromBackup if self.is_complete(wording.losses) => {
                 format!("put back: {place}: {named}, from the backup")
             }
-            MendKind::FromBackup => format!("can be put back: {place}: {named}, from the backup"),
-            MendKind::Lost(why) => {
+            RepairKind::FromBackup => format!("can be put back: {place}: {named}, from the backup"),
+            RepairKind::Lost(why) => {
                 let why = why.or(wording.without_backup).map(|why| format!("; {why}")).unwrap_or_default();
                 format!("lost: {place}: {named}{why}")
             }
-            MendKind::Truncated => {
+            RepairKind::Truncated => {
                 format!(
                     "lost: {place}: everything from offset {} on, which is not known to have been flushed",
                     offsets.start

@@ -130,7 +130,7 @@ impl Disk for Counting {
 }
 
 /// Opens the log and also returns the number of bytes read.
-fn open_counted(disk: &MemDisk, settings: SegmentSettings, facts: LogFacts<'_>) -> (OpenReport, u64) {
+fn open_counted(disk: &MemDisk, settings: SegmentSettings, facts: LogFacts<'_>) -> (LogOpenReport, u64) {
     let counting = Counting::new(disk);
     let mut state = State::new();
     let disk: Arc<dyn Disk> = Arc::new(counting.clone());

@@ -117,19 +117,19 @@ impl Compacted {
 
     fn write(&mut self, producer: Option<i64>, codec: i16, records: &[(u8, bool)]) {
         let base_offset = self.rig.log.next_offset();
-        let entry = |(offset, (number, has_value)): (Offset, &(u8, bool))| SampleRecord {
+        let entry = |(offset, (number, has_value)): (Offset, &(u8, bool))| TestRecord {
             delta_ms: offset * 7 % 11,
             key: key(*number),
             value: has_value.then(|| format!("value {offset}").into_bytes()),
             headers: vec![("name", Some("text")); usize::from(*number % 2)],
         };
-        let entries: Vec<SampleRecord> = (base_offset..).zip(records).map(entry).collect();
+        let entries: Vec<TestRecord> = (base_offset..).zip(records).map(entry).collect();
         let sample = self.rig.data(i32::try_from(records.len()).unwrap(), 0, 2000 + base_offset * 13 % 50, producer);
         let mut front = BatchHeader::read(&sample).unwrap();
         front.attributes |= attributes(codec);
         front.max_timestamp = front.base_timestamp + entries.iter().map(|entry| entry.delta_ms).max().unwrap();
         self.rig.append(assemble(&front, &compress(codec, &encode(&entries))));
-        for (offset, SampleRecord { delta_ms, key, value, headers }) in (base_offset..).zip(entries) {
+        for (offset, TestRecord { delta_ms, key, value, headers }) in (base_offset..).zip(entries) {
             let seen = Seen { offset, timestamp: front.base_timestamp + delta_ms, key, value, headers: headers.len() };
             self.model.push(Written { seen, open_by: producer, horizon_ms: None });
         }

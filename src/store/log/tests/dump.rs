@@ -76,7 +76,7 @@ fn a_compacted_directory_for_kafkas_tools() {
 #[test]
 fn a_restored_directory_for_kafkas_tools() {
     use oncelog_engine::batch::marker::{self, TxnMarker};
-    use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap};
+    use oncelog_engine::log::restore_gaps::{RestoreGap, RestoreGapKind};
 
     let temporary = tempfile::tempdir().unwrap();
     let root = std::env::var("ONCELOG_DUMPLOG_DIR").map_or(temporary.path().to_path_buf(), Into::into);
@@ -84,7 +84,7 @@ fn a_restored_directory_for_kafkas_tools() {
     let mut rig = Rig { log, ..Rig::new() };
     busy(&mut rig, 20, 14);
     rig.sync();
-    let gap = RestoreGap { start: rig.log.next_offset(), marker: 20_000_000_000, note: 1, kind: GapKind::Open };
+    let gap = RestoreGap { start: rig.log.next_offset(), marker: 20_000_000_000, note: 1, kind: RestoreGapKind::Open };
     rig.log.leave_gap(gap, 2, 0).unwrap();
     let producer = oncelog_engine::Producer { id: 99, epoch: 0 };
     let ending = TxnMarker { producer, outcome: oncelog_engine::Outcome::Abort, coordinator_epoch: 2 };

@@ -142,13 +142,13 @@ fn a_later_copy_opens_as_the_log_was_at_the_backup_point() {
         let (span, point) = (rig.log.span(), rig.point);
         let (log, _, state) = rig.reopened(&rig.disk.crash(PowerCut::LoseNothing), 0).unwrap();
         let right = observe(&log, &state);
-        rig.log.keep_snapshots(KeepSnapshots::All);
+        rig.log.keep_snapshots(SnapshotsToKeep::All);
         for more in 200..204 {
             busy(&mut rig, 40, seed + more);
             rig.write_recovery_point();
         }
         let copy = rig.disk.crash(PowerCut::LoseNothing);
-        let mut lists = TxnIndexCopies::default();
+        let mut lists = TxnIndexTrimmer::default();
         for name in copy.list(Path::new(DIR)).unwrap() {
             let path = Path::new(DIR).join(&name);
             match parse_file_name(&name) {

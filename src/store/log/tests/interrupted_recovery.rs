@@ -80,7 +80,7 @@ fn recovery_interrupted_at_any_point_reaches_the_same_state_c_71() {
 
 #[test]
 fn a_fence_outlives_the_data_it_came_with_c_73() {
-    use oncelog_engine::partition::NotAdmitted;
+    use oncelog_engine::partition::BatchRefusal;
     use oncelog_engine::{Producer, Refusal};
     let mut rig = Rig::new();
     rig.append_data(2, 100, Some(3));
@@ -95,7 +95,7 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
     rig.sync();
     let start = rig.log.extents().last().unwrap().base;
     rig.log.drop_below(start);
-    while rig.log.unlink(1).unwrap() == crate::log::FilesLeft::More {}
+    while rig.log.unlink(1).unwrap() == crate::log::UndeletedFiles::More {}
     let mut disk = rig.disk.crash(PowerCut::LoseNothing);
     let mut facts = LogFacts {
         point: None,
@@ -110,7 +110,7 @@ fn a_fence_outlives_the_data_it_came_with_c_73() {
         let mut late = header(1);
         (late.producer_id, late.producer_epoch, late.base_sequence, late.attributes) = (3, 0, 2, 1 << 4);
         let refused = state.0.admit(&late, None, oncelog_engine::partition::TxnProtocol::Classic, Now::default());
-        assert_eq!(refused.err(), Some(NotAdmitted::Refused(Refusal::InvalidProducerEpoch)), "life {life}");
+        assert_eq!(refused.err(), Some(BatchRefusal::Refused(Refusal::InvalidProducerEpoch)), "life {life}");
         assert_eq!(state.0.first_unstable(), None, "life {life}");
         facts.point = Some(log.close(&state.0.snapshot()).unwrap());
         disk = disk.crash(PowerCut::LoseAll);

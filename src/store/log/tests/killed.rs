@@ -21,7 +21,7 @@ fn killed() -> (Rig, usize) {
 }
 
 /// Opens the log with a `meta.db` that knows the epochs up to 1, and 64.
-fn reopen(rig: &Rig, disk: &MemDisk, tail: CrashTail) -> Result<OpenReport, StoreError> {
+fn reopen(rig: &Rig, disk: &MemDisk, tail: CrashTail) -> Result<LogOpenReport, StoreError> {
     let starts = Incarnations::up_to(2).at(64);
     let facts = LogFacts { point: rig.point, log_start: 0, clean: false, proven_end: 0, tail, starts: &starts };
     open(disk, facts).map(|(_, opened, _)| opened)

@@ -109,7 +109,7 @@ fn a_log_unused_since_a_crash_is_recovered_despite_a_clean_shutdown() {
             front.leader_epoch = 2;
             let payload = encode(
                 &(0..4)
-                    .map(|_| SampleRecord { value: Some(vec![b'v'; 90]), ..SampleRecord::default() })
+                    .map(|_| TestRecord { value: Some(vec![b'v'; 90]), ..TestRecord::default() })
                     .collect::<Vec<_>>(),
             );
             log.append(&[assemble(&front, &payload)], 0).unwrap();
@@ -129,7 +129,7 @@ fn remove_below(rig: &mut Rig, log_start: Offset) -> u64 {
     assert_eq!(rig.log.drops_below(log_start), below > 0);
     let dropped = rig.log.drop_below(log_start);
     assert_eq!(usize::try_from(dropped.segments).unwrap(), below);
-    while rig.log.unlink(1).unwrap() == FilesLeft::More {}
+    while rig.log.unlink(1).unwrap() == UndeletedFiles::More {}
     dropped.bytes
 }
 

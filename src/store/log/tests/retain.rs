@@ -60,7 +60,7 @@ fn a_clean_start_trusts_an_empty_active_segment() {
     let end = rig.log.next_offset();
     let dropped = rig.log.drop_below(end);
     assert!(dropped.segments >= 4);
-    assert_eq!(rig.log.unlink(usize::MAX).unwrap(), FilesLeft::Nothing);
+    assert_eq!(rig.log.unlink(usize::MAX).unwrap(), UndeletedFiles::Nothing);
     assert_eq!(files(&rig.disk, ".log"), [format!("{end:020}.log")]);
     let (disk, _, _, point) = rig.close();
     let facts = LogFacts {
@@ -150,8 +150,8 @@ fn a_file_that_cannot_be_removed_is_left_to_the_next_opening() {
     rig.disk.faults().add(DiskFaultRule::once(Operation::Remove, ".log", DiskFault::Io));
     assert_eq!(rig.log.drop_below(log_start).segments, 3);
     assert!(rig.log.unlink(2).is_err());
-    assert_eq!(rig.log.unlink(1).unwrap(), FilesLeft::More, "the others are deleted");
-    assert_eq!(rig.log.unlink(1).unwrap(), FilesLeft::Nothing);
+    assert_eq!(rig.log.unlink(1).unwrap(), UndeletedFiles::More, "the others are deleted");
+    assert_eq!(rig.log.unlink(1).unwrap(), UndeletedFiles::Nothing);
     assert_eq!(files(&rig.disk, ".log")[0], format!("{:020}.log", 0));
     let facts = LogFacts {
         point: rig.point,

@@ -1,4 +1,4 @@
-use oncelog_engine::batch::build::{self, RecordToWrite};
+use oncelog_engine::batch::build::{self, UnencodedRecord};
 use oncelog_engine::batch::marker::{self, TxnMarker};
 use oncelog_engine::batch::patch;
 use oncelog_engine::batch::remains::gap;
@@ -14,9 +14,9 @@ fn read(bytes: Vec<u8>) -> Batch {
 }
 
 /// A batch with a record at each of these offsets, after `change` has seen it.
-fn changed(offsets: Range<Offset>, change: impl FnOnce(&mut build::BatchToWrite)) -> Batch {
-    let records = offsets.clone().map(|offset| RecordToWrite::from(format!("value {offset}"))).collect();
-    let mut batch = build::BatchToWrite { producer: (7, 0, 0), transactional: true, wall_ms: 1_000, records };
+fn changed(offsets: Range<Offset>, change: impl FnOnce(&mut build::UnencodedBatch)) -> Batch {
+    let records = offsets.clone().map(|offset| UnencodedRecord::from(format!("value {offset}"))).collect();
+    let mut batch = build::UnencodedBatch { producer: (7, 0, 0), transactional: true, wall_ms: 1_000, records };
     change(&mut batch);
     let mut bytes = batch.encode().unwrap().to_vec();
     patch(&mut bytes, offsets.start, 0);
@@ -46,7 +46,7 @@ fn compared(source: &[Batch], copy: &[Batch], from: Offset, compacted_end: Offse
 
 #[test]
 fn every_part_of_a_record_is_compared() {
-    type Change = fn(&mut build::BatchToWrite);
+    type Change = fn(&mut build::UnencodedBatch);
     let source = [whole(0..4), whole(4..6), ended(6, Outcome::Commit)];
     let cases: [(Change, &[(Offset, Difference)]); 8] = [
         (|_| {}, &[]),

@@ -9,7 +9,7 @@ use oncelog_clock::Clock;
 use oncelog_cluster::backend::{BucketObjects, ListedObject, Outage, Unavailable};
 use oncelog_cluster::memory::{MemJournal, MemObjects};
 use oncelog_cluster::{
-    BEHIND, Bucket, CheckpointRun, DatabaseBehind, EmergencySnapshot, HeartbeatWriter, JoinError, LeaderPace,
+    BEHIND, Bucket, CheckpointRun, DatabaseBehind, EmergencySnapshot, HeartbeatWriter, JoinError, LeaderIntervals,
     LeaderWriter, RestoreRequest, restore,
 };
 use oncelog_config::Config;
@@ -104,7 +104,8 @@ fn checkpoint(writer: &LeaderWriter) {
 
 /// The last of these has a higher name than the leader's own.
 fn sign(writer: &LeaderWriter) {
-    let mut heartbeat_writer = HeartbeatWriter::new(LeaderPace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS });
+    let mut heartbeat_writer =
+        HeartbeatWriter::new(LeaderIntervals { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS });
     (0..100).for_each(|_| heartbeat_writer.sign(writer, false).unwrap());
 }
 

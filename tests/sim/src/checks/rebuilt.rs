@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use oncelog_engine::coordinator::offsets::OffsetLookup;
-use oncelog_engine::history::{HistoryRecord, MoveCause};
+use oncelog_engine::history::{HistoryRecord, OffsetMoveCause};
 use oncelog_runtime::harness::Harness;
 
 use super::recorded::records;
@@ -22,7 +22,7 @@ pub fn check(harness: &mut Harness, group: &str, began_in_old_format: bool) -> u
             has_gap = true;
             offsets.clear();
         }
-        let is_start = matches!(&record, HistoryRecord::Moved(moved) if moved.moved == MoveCause::Start);
+        let is_start = matches!(&record, HistoryRecord::Moved(moved) if moved.moved == OffsetMoveCause::Start);
         for one in record.moves().into_iter().filter(|one| one.group == group) {
             let part = harness.catalog.part_id(one.topic, one.partition).unwrap();
             let known = offsets.insert(part, one.to).or((!has_gap).then_some(None));

@@ -7,7 +7,7 @@ use oncelog_engine::PartitionId;
 use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::history::{GapReason, HistoryEntry, HistoryRecord, RecordedOutcome};
-use oncelog_engine::txn::lost::BatchPicker;
+use oncelog_engine::txn::lost::TxnBatchPicker;
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::build::HistorySetting;
 
@@ -110,7 +110,7 @@ fn has_its_records(harness: &Harness, entry: &HistoryEntry, reasons: &Reasons) {
             continue;
         };
         if first >= harness.published(part).log_start {
-            let mut picker = BatchPicker::new(entry.producer(), first, end - 1);
+            let mut picker = TxnBatchPicker::new(entry.producer(), first, end - 1);
             let picked = harness.read_span(part, first, end).iter().filter(|batch| picker.picks(&batch.header)).count();
             assert!(picked > 0 && picker.has_all(), "T-630: {part:?} lacks the records of {entry:?}");
         }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use oncelog_engine::log::restore_gaps::GapKind;
+use oncelog_engine::log::restore_gaps::RestoreGapKind;
 use oncelog_engine::{Offset, PartitionId};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::owners::partition::published::Availability;
@@ -59,7 +59,7 @@ impl UnusedOffsets {
             let mut batches = harness.read_span(*part, view.log_start, view.high_watermark);
             // A backup can have an earlier gap without its marker, which then goes to the offset that it had in the lost time.
             let gaps = harness.parts[part].shared.reader().expect("an open log").restore_gaps();
-            for gap in gaps.all().iter().filter(|gap| gap.kind == GapKind::Hidden) {
+            for gap in gaps.all().iter().filter(|gap| gap.kind == RestoreGapKind::Hidden) {
                 let hidden = gap.start.max(view.log_start)..=gap.marker;
                 let is_shown = batches.iter().any(|batch| hidden.contains(&batch.header.base_offset));
                 assert!(!is_shown, "T-756: {part:?} shows a batch of {gap:?}");
@@ -76,7 +76,7 @@ impl UnusedOffsets {
             let at = first.header.base_offset;
             assert!(at >= *least, "T-753: {part:?} uses offset {at} again, and readers had come to {least}");
             self.crossed += 1;
-            self.crossed_hidden += u64::from(gaps.all().last().is_some_and(|gap| gap.kind == GapKind::Hidden));
+            self.crossed_hidden += u64::from(gaps.all().last().is_some_and(|gap| gap.kind == RestoreGapKind::Hidden));
             false
         });
     }

@@ -14,7 +14,7 @@ use bytes::Bytes;
 
 use oncelog_cluster::{
     CheckpointRun, ClusterDisk, CollectedGarbage, CommandProgress, FinishedCheckpoint, GarbageCollection, LeaderWriter,
-    PendingPack, RestoreRequest, backend, restore_into,
+    PendingUploadObject, RestoreRequest, backend, restore_into,
 };
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
@@ -84,7 +84,7 @@ pub fn routes_just_above_the_rate() -> Vec<bool> {
         append(40);
         routes.push(matches!(file.flush_route(file.size().unwrap(), FlushedAppends::Plain), FlushRoute::Upload(_)));
         append(80);
-        PendingPack::of(&writer, &writer.bulk_files()).unwrap().unwrap().upload().unwrap();
+        PendingUploadObject::of(&writer, &writer.bulk_files()).unwrap().unwrap().upload().unwrap();
     }
     routes
 }
@@ -108,7 +108,7 @@ impl World {
             file.write_at(&[IoSlice::new(&bytes)], file.size().unwrap()).unwrap();
             self.files.get_mut(&self.path(log)).unwrap().extend(bytes);
         }
-        while let Some(pack) = PendingPack::of(&self.writer, &self.writer.bulk_files()).unwrap() {
+        while let Some(pack) = PendingUploadObject::of(&self.writer, &self.writer.bulk_files()).unwrap() {
             pack.upload().unwrap();
         }
         let log = self.cluster.dice.index(LOGS);

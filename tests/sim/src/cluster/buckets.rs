@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use oncelog_cluster::{Bucket, ClusterDisk, PendingPack};
+use oncelog_cluster::{Bucket, ClusterDisk, PendingUploadObject};
 use oncelog_config::Config;
 use oncelog_engine::{Now, SortedMap};
 use oncelog_metrics::Metrics;
@@ -106,7 +106,8 @@ impl World {
         file.write_at(&[IoSlice::new(&bytes)], file.size().unwrap()).unwrap();
         if self.cluster.dice.once_in(2)
             && let Some(pack) =
-                PendingPack::of(&self.leader.leadership.writer, &self.leader.leadership.writer.bulk_files()).unwrap()
+                PendingUploadObject::of(&self.leader.leadership.writer, &self.leader.leadership.writer.bulk_files())
+                    .unwrap()
         {
             is_done(pack.upload().map(drop));
         }

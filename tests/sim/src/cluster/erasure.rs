@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_cluster::memory::BucketFault;
-use oncelog_cluster::{ClusterDisk, LeaderWriter, PendingPack};
+use oncelog_cluster::{ClusterDisk, LeaderWriter, PendingUploadObject};
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
@@ -37,7 +37,7 @@ struct Leader {
     checkpointer: Checkpointer,
     metrics: Arc<Metrics>,
     /// An upload that is under way.
-    pack: Option<PendingPack>,
+    pack: Option<PendingUploadObject>,
 }
 
 struct Deletion {
@@ -177,7 +177,7 @@ impl World {
             self.append(segment, count);
         }
         if self.leader.pack.is_none() && self.cluster.dice.once_in(2) {
-            self.leader.pack = PendingPack::of(&self.leader.writer, &self.leader.writer.bulk_files()).unwrap();
+            self.leader.pack = PendingUploadObject::of(&self.leader.writer, &self.leader.writer.bulk_files()).unwrap();
         }
         if let Some(pack) = self.leader.pack.take_if(|_| self.cluster.dice.once_in(2)) {
             pack.upload().unwrap();
@@ -306,7 +306,11 @@ impl World {
     /// The only copy of a kept segment is damaged, and its object also has a deleted segment.
     fn check_missed_deadline(&mut self) {
         let [kept, deleted] = [self.create(), self.create()];
-        PendingPack::of(&self.leader.writer, &self.leader.writer.bulk_files()).unwrap().unwrap().upload().unwrap();
+        PendingUploadObject::of(&self.leader.writer, &self.leader.writer.bulk_files())
+            .unwrap()
+            .unwrap()
+            .upload()
+            .unwrap();
         self.leader.writer.replicated_state().evict_down_to(0);
         self.cluster.objects.with(|objects| {
             let object = objects.values_mut().find(|bytes| marks_in(bytes).any(|mark| mark == kept)).unwrap();

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use oncelog_cluster::backend::BucketObjects;
 use oncelog_cluster::{
-    BEHIND, Bucket, CheckpointRun, ClusterDisk, EmergencySnapshot, GarbageCollection, LeaderWriter, ReachableKind,
-    RescueFate, RescueUse, passed_rescues, reachable_states,
+    BEHIND, Bucket, CheckpointRun, ClusterDisk, EmergencySnapshot, EmergencySnapshotUse, GarbageCollection,
+    LeaderWriter, RestorePointKind, SnapshotFate, passed_rescues, reachable_states,
 };
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
@@ -104,7 +104,7 @@ impl World {
         Bucket::new(Arc::new(self.cluster.objects.clone()), ID)
     }
 
-    fn fates(&self) -> Vec<RescueFate> {
+    fn fates(&self) -> Vec<SnapshotFate> {
         let passed = passed_rescues(&self.bucket(), Some(&mut self.cluster.journal.fork())).unwrap();
         passed.into_iter().map(|(_, fate)| fate).collect()
     }
@@ -116,9 +116,9 @@ impl World {
     }
 
     #[track_caller]
-    fn assert_kept(&self, fate: RescueFate) {
+    fn assert_kept(&self, fate: SnapshotFate) {
         assert_eq!((self.fates(), self.stored()), (vec![fate], [true; 2]), "a rescue or its objects are deleted");
-        assert_eq!(self.writer.waiting_rescue().is_some(), fate == RescueFate::Waiting);
+        assert_eq!(self.writer.waiting_rescue().is_some(), fate == SnapshotFate::Waiting);
     }
 
     #[track_caller]
@@ -129,10 +129,13 @@ impl World {
 
     fn restore_and_outlast_the_history(&mut self, at_wall_ms: Option<i64>) {
         let restored = self.cluster.restore(at_wall_ms).unwrap();
-        assert!(at_wall_ms.is_some() || matches!(restored.rescue, RescueUse::PassedOver(_)), "a loss is not named");
+        assert!(
+            at_wall_ms.is_some() || matches!(restored.rescue, EmergencySnapshotUse::PassedOver(_)),
+            "a loss is not named"
+        );
         self.lead();
         self.run_for(HISTORY_MS);
-        self.assert_kept(RescueFate::Replaced);
+        self.assert_kept(SnapshotFate::Replaced);
         self.run_for(2 * STEP_MS);
         self.assert_deleted();
     }
@@ -142,10 +145,10 @@ fn a_leader_has_gone_on_without_it() {
     let (mut world, rescue, old) = World::after_a_take_over(true);
     upload(rescue, &old);
     world.run_for(3 * HISTORY_MS);
-    world.assert_kept(RescueFate::Waiting);
+    world.assert_kept(SnapshotFate::Waiting);
     world.lead();
     world.run_for(STEP_MS);
-    world.assert_kept(RescueFate::Waiting);
+    world.assert_kept(SnapshotFate::Waiting);
     world.restore_and_outlast_the_history(None);
 }
 
@@ -155,8 +158,8 @@ fn an_operator_goes_back_to_it() {
     world.run_for(3 * HISTORY_MS);
     let objects: Arc<dyn BucketObjects> = Arc::new(world.cluster.objects.clone());
     let states = reachable_states(&objects, None).unwrap().states;
-    let listed = states.iter().find(|state| state.kind == ReachableKind::Rescue).expect("a kept rescue is listed");
-    assert_eq!(world.cluster.restore(Some(listed.last_wall_ms)).unwrap().rescue, RescueUse::Used);
+    let listed = states.iter().find(|state| state.kind == RestorePointKind::Rescue).expect("a kept rescue is listed");
+    assert_eq!(world.cluster.restore(Some(listed.last_wall_ms)).unwrap().rescue, EmergencySnapshotUse::Used);
     let disk = ClusterDisk::new(world.cluster.take_over().0);
     for (path, byte) in FILES {
         assert_eq!(read_file(&disk, Path::new(path), u64::MAX).unwrap(), [byte; FILE_BYTES]);
@@ -179,7 +182,7 @@ fn it_is_damaged() {
         objects.insert(name, "damaged".into());
     });
     world.run_for(2 * HISTORY_MS);
-    assert_eq!(world.fates(), [RescueFate::Waiting]);
+    assert_eq!(world.fates(), [SnapshotFate::Waiting]);
 }
 
 /// A leader that was cut off from both services has lost nothing, so nobody must be alarmed.
@@ -189,7 +192,7 @@ fn it_arrives_after_its_frame_is_trimmed() {
     assert!(world.cluster.journal.positions()[0].number > rescue.at().number);
     upload(rescue, &old);
     world.lead();
-    assert_eq!(world.fates(), [RescueFate::Needless]);
+    assert_eq!(world.fates(), [SnapshotFate::Needless]);
     world.run_for(2 * HISTORY_MS);
     world.assert_deleted();
 }

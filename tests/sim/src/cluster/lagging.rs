@@ -11,9 +11,9 @@ use std::sync::Arc;
 use oncelog_cluster::backend::BucketObjects;
 use oncelog_cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
 use oncelog_cluster::{
-    Bucket, ClusterDisk, ClusterRows, EmergencySnapshot, HeartbeatWriter, LeaderPace, LeaderWriter, ReachableKind,
-    ReachableState, RestoreFencing, RestorePreview, RestoreRequest, RestoreResult, inspect_replica, preview,
-    reachable_states, restore, timestamp,
+    Bucket, ClusterDisk, ClusterRows, EmergencySnapshot, HeartbeatWriter, LeaderIntervals, LeaderWriter,
+    RestoreFencing, RestorePoint, RestorePointKind, RestorePreview, RestoreRequest, RestoreResult, inspect_replica,
+    preview, reachable_states, restore, timestamp,
 };
 use oncelog_engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
 use oncelog_engine::catalog::TopicSettings;
@@ -30,7 +30,7 @@ const STEPS: usize = 400;
 const DAY_MS: i64 = 86_400_000;
 const TRIALS: usize = 10;
 const LOGS: [&str; 2] = ["debits-0/0.log", "credits-0/0.log"];
-const PACE: LeaderPace = LeaderPace { checkpoint_interval_ms: 1_000, lease_ms: 100 };
+const PACE: LeaderIntervals = LeaderIntervals { checkpoint_interval_ms: 1_000, lease_ms: 100 };
 const PLAIN: RestoreRequest = RestoreRequest {
     at_wall_ms: None,
     skips_leader_check: false,
@@ -317,7 +317,7 @@ impl World {
         assert!(last_wall_ms + 1 >= latest_wall_ms, "the latest state is not listed: {listed:?}");
         // Until a broker has run on a root, a restore names the time of its state instead of the root's own.
         let is_root =
-            |state: &mut ReachableState| state.kind == ReachableKind::Root && state.last_wall_ms > latest_wall_ms;
+            |state: &mut RestorePoint| state.kind == RestorePointKind::Root && state.last_wall_ms > latest_wall_ms;
         let root_wall_ms = listed.states.pop_if(is_root).map(|root| root.last_wall_ms);
         if let Some(wall_ms) = listed.whole_wall_ms.filter(|it| !self.has_deletions && Some(*it) != root_wall_ms) {
             let request = RestoreRequest { at_wall_ms: Some(wall_ms), ..FORCED };

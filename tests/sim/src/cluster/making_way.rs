@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use oncelog_cluster::backend::MEMBER_MS;
 use oncelog_cluster::memory::MemJournal;
-use oncelog_cluster::{CheckpointRun, ClusterRows, ClusterTiming, JournalFollower, LeaderPace};
+use oncelog_cluster::{CheckpointRun, ClusterRows, ClusterTiming, JournalFollower, LeaderIntervals};
 use oncelog_config::Config;
 use oncelog_engine::coordinator::rows::{ChangedRows, RowKey, RowValue};
 use oncelog_engine::{GroupId, Now};
@@ -109,7 +109,7 @@ fn lost_bucket(seed: u64) {
     let (mut world, leader) = World::new(&mut cluster);
     let mut bucket_heartbeat = BucketHeartbeat::new(
         Arc::clone(&world.leadership),
-        LeaderPace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS },
+        LeaderIntervals { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS },
     );
     let mut settle = |world: &mut World, ticks| {
         for _ in 0..ticks {

@@ -9,11 +9,11 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use oncelog_cluster::backend::{
-    BucketObjects, ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, ListedObject, MemberRoster,
+    BrokerRoster, BucketObjects, ClusterIdentity, FramePosition, FrameRow, HaltReason, JournalBounds, ListedObject,
     RosterRow, SharedJournal, Unavailable,
 };
-use oncelog_cluster::members::MemberContact;
-use oncelog_cluster::members::settings::MemberSettings;
+use oncelog_cluster::members::BrokerContact;
+use oncelog_cluster::members::settings::PublishedSettings;
 use oncelog_cluster::memory::{JournalFault, MemJournal, MemObjects, first_entries};
 use oncelog_cluster::{ClusterLimits, ClusterSetup, ClusterTiming, FORMAT, LeaderWriter};
 use oncelog_engine::Now;
@@ -62,7 +62,7 @@ pub struct Process {
     pub(super) format: u8,
     /// A read returns at most this many groups, as if they were large.
     pub(super) frames_per_read: usize,
-    pub(super) settings: Option<Arc<MemberSettings>>,
+    pub(super) settings: Option<Arc<PublishedSettings>>,
     number: i64,
     journal: MemJournal,
     objects: MemObjects,
@@ -122,11 +122,11 @@ impl Process {
             limits: self.limits,
             sizes: crate::sizes::CLUSTER,
             format: self.format,
-            contact: Some(MemberContact {
+            contact: Some(BrokerContact {
                 lease_ms: LEASE_MS,
                 certificate: self.certificate(),
                 settings: self.settings.clone(),
-                ..MemberContact::default()
+                ..BrokerContact::default()
             }),
             has_download_threads: false,
         }
@@ -222,7 +222,7 @@ impl SharedJournal for Process {
         self.journal.trim(at)
     }
 
-    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<MemberRoster, Unavailable> {
+    fn announce(&mut self, me: Option<&RosterRow>, leads: bool) -> Result<BrokerRoster, Unavailable> {
         self.journal.announce(me, leads)
     }
 

@@ -9,7 +9,7 @@ use oncelog_cluster::ClusterDisk;
 use oncelog_engine::batch::remains;
 use oncelog_engine::fetch::replicas::refusal_on_follower;
 use oncelog_engine::fetch::{FetchPosition, check_position};
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_runtime::cluster::{ClusterMembership, LogFollower, LogOpening, OpenedLog};
 use oncelog_runtime::harness::Harness;
@@ -248,7 +248,7 @@ pub fn through_an_unfinished_gap() {
     assert_eq!(served_ends(&harness), [Some(0), Some(1)]);
 
     let disk = ClusterDisk::new(Arc::clone(&cluster.borrow_mut().leader().writer));
-    restored::put_note(&disk, &LossNote::unknown(0)).unwrap();
+    restored::put_note(&disk, &RestoreLossNote::unknown(0)).unwrap();
     let filler = remains::gap(&(0..1_000), harness.parts[&parts[0]].shared.leader_epoch, -1);
     let segment = disk.open(Path::new("t-0/00000000000000000000.log")).unwrap();
     segment.write_at(&[IoSlice::new(&filler)], 0).unwrap();

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use oncelog_cluster::backend::Outage;
 use oncelog_cluster::memory::MemJournal;
 use oncelog_cluster::{
-    BEHIND, Bucket, ClusterDisk, EmergencySnapshot, JoinError, JournalFollower, LeaderPace, LeaderWriter, REPAIR_MS,
-    RestoreFencing, RestoreRequest, RestoreResult, preview, restore,
+    BEHIND, Bucket, ClusterDisk, EmergencySnapshot, JoinError, JournalFollower, LeaderIntervals, LeaderWriter,
+    REPAIR_MS, RestoreFencing, RestoreRequest, RestoreResult, preview, restore,
 };
 use oncelog_config::{Config, DatabaseReplication};
 use oncelog_engine::Now;
@@ -22,7 +22,7 @@ use super::process::{LEASE_MS, Process};
 use super::{BucketCopy, Cluster, KILLED, Leader};
 
 const TICK_MS: i64 = 500;
-const PACE: LeaderPace = LeaderPace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS };
+const PACE: LeaderIntervals = LeaderIntervals { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS };
 /// By then a broker has repaired the loss, halted the cluster or claimed the lead, if any does.
 const SETTLED_MS: i64 = REPAIR_MS + 5 * LEASE_MS;
 /// This is more than any partition of a run receives.

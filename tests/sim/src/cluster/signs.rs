@@ -8,8 +8,8 @@ use parking_lot::Mutex;
 
 use oncelog_cluster::memory::MemJournal;
 use oncelog_cluster::{
-    Bucket, ClaimResult, ClusterSetup, ClusterTiming, JournalFollower, LeaderPace, LeaderWriter, RestoreRequest, leave,
-    restore,
+    Bucket, ClaimResult, ClusterSetup, ClusterTiming, JournalFollower, LeaderIntervals, LeaderWriter, RestoreRequest,
+    leave, restore,
 };
 use oncelog_config::Config;
 use oncelog_engine::Now;
@@ -116,8 +116,8 @@ impl ClusterTiming for Operator {
 }
 
 impl Production {
-    fn pace(&self) -> LeaderPace {
-        LeaderPace { checkpoint_interval_ms: self.config.cluster.checkpoint_interval_ms, lease_ms: LEASE_MS }
+    fn pace(&self) -> LeaderIntervals {
+        LeaderIntervals { checkpoint_interval_ms: self.config.cluster.checkpoint_interval_ms, lease_ms: LEASE_MS }
     }
 
     fn lead(&mut self, writer: Arc<LeaderWriter>, release: Release) {

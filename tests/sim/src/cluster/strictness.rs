@@ -12,7 +12,7 @@ use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{
-    AclStrictness, CandidacyStep, ClusterMembership, LeaderCandidate, Leadership, MemberSettings,
+    AclStrictness, CandidacyStep, ClusterMembership, LeaderCandidate, Leadership, PublishedSettings,
 };
 use oncelog_store::StoreError;
 
@@ -104,7 +104,7 @@ impl World {
     fn start(&mut self, node: i32, only: Option<AclStrictness>) -> Role {
         let strictness = only.unwrap_or_else(|| self.cluster.dice.pick(&LEVELS));
         let (settings, mut process) =
-            (Arc::new(MemberSettings { strictness, ..MemberSettings::default() }), self.cluster.process());
+            (Arc::new(PublishedSettings { strictness, ..PublishedSettings::default() }), self.cluster.process());
         process.node = node;
         process.settings = Some(Arc::clone(&settings));
         let Ok(follower) = JournalFollower::start(&process.setup()) else { return Role::Down };

@@ -7,10 +7,10 @@ use oncelog_config::Config;
 use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::catalog::{CreateTopic, ResourceKind};
-use oncelog_engine::group::share::letters::{ENABLE_CONFIG, LetterPacker, OFFSET_HEADER};
+use oncelog_engine::group::share::letters::{DeadLetterBatcher, ENABLE_CONFIG, OFFSET_HEADER};
 use oncelog_engine::{Offset, PartitionId, Refusal, ReplyTo};
 use oncelog_runtime::broker::ValidatedBatch;
-use oncelog_runtime::dead_letters::{BrokerCalls, DeadLetterWriter};
+use oncelog_runtime::dead_letters::{DeadLetterCalls, DeadLetterWriter};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::messages::{Command, Reply};
 use oncelog_runtime::owners::partition::published::Availability;
@@ -23,13 +23,13 @@ pub(super) const TOPIC: &str = "dlq.table";
 
 enum Request {
     Command(Command),
-    Pack(PartitionId, LetterPacker),
+    Pack(PartitionId, DeadLetterBatcher),
     Append(PartitionId, ValidatedBatch),
 }
 
 enum Answer {
     Reply(Reply),
-    Packed(LetterPacker),
+    Packed(DeadLetterBatcher),
 }
 
 impl Counter<Request, Answer> {
@@ -41,13 +41,13 @@ impl Counter<Request, Answer> {
     }
 }
 
-impl BrokerCalls for Counter<Request, Answer> {
+impl DeadLetterCalls for Counter<Request, Answer> {
     async fn request(&self, command: Command) -> Result<Reply, Refusal> {
         let Answer::Reply(reply) = self.unless_refused(Request::Command(command)).await? else { panic!("no reply") };
         Ok(reply)
     }
 
-    async fn pack(&self, from: PartitionId, packing: LetterPacker) -> Result<LetterPacker, Refusal> {
+    async fn pack(&self, from: PartitionId, packing: DeadLetterBatcher) -> Result<DeadLetterBatcher, Refusal> {
         let Answer::Packed(packed) = self.unless_refused(Request::Pack(from, packing)).await? else {
             panic!("not packed")
         };
@@ -149,7 +149,7 @@ impl Letters {
     }
 }
 
-fn pack(harness: &Harness, from: PartitionId, mut packing: LetterPacker) -> Option<Answer> {
+fn pack(harness: &Harness, from: PartitionId, mut packing: DeadLetterBatcher) -> Option<Answer> {
     let view = Some(harness.published(from)).filter(|view| view.availability == Availability::Open)?;
     while let Some(offset) = packing.wanted() {
         let rest =

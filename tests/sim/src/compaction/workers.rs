@@ -7,18 +7,18 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use oncelog_engine::group::share::SessionKey;
+use oncelog_engine::group::share::ShareSessionKey;
 
 use oncelog_config::Config;
 use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::batch::thin::each_record;
 use oncelog_engine::catalog::{ChangeConfigs, ConfigChange, ResourceKind};
 use oncelog_engine::coordinator::share_fetches::SessionRequest;
-use oncelog_engine::coordinator::share_groups::WindowPlacement;
+use oncelog_engine::coordinator::share_groups::ShareStartOffset;
 use oncelog_engine::group::share::letters::{COPY_CONFIG, TOPIC_CONFIG};
 use oncelog_engine::group::share::{
-    AckBatch, AcquireAllowance, AcquiredRange, SessionEpoch, SessionView, ShareFetchTicket, ShareHeartbeat, ShareOffer,
-    SharePosition,
+    AckBatch, AcquireAllowance, AcquiredRange, ShareFetchTicket, ShareHeartbeat, ShareOffer, SharePosition,
+    ShareSessionEpoch, ShareSessionView,
 };
 use oncelog_engine::{Offset, PartitionId, ReplyTo};
 use oncelog_runtime::harness::Harness;
@@ -45,10 +45,10 @@ enum Phase {
     Open,
     /// It waits for a reply.
     Asking,
-    Read(ShareFetchTicket, SessionView),
+    Read(ShareFetchTicket, ShareSessionView),
     /// It has read these records, and others may acquire them first.
     Offer(ShareFetchTicket, ShareOffer, BTreeSet<Offset>),
-    Parked(ShareFetchTicket, Arc<SessionView>, ReplyTo),
+    Parked(ShareFetchTicket, Arc<ShareSessionView>, ReplyTo),
     /// It holds these records, with their delivery counts.
     Process(Vec<(Offset, i16)>),
 }
@@ -198,8 +198,8 @@ impl Workers {
             batches.push(AckBatch { first: *offset, last: *offset, codes: Bytes::from(vec![*verdict]) });
         }
         let request = SessionRequest {
-            key: SessionKey { group: GROUP.into(), member: format!("w{number}").into() },
-            epoch: SessionEpoch::of(self.workers[number].1),
+            key: ShareSessionKey { group: GROUP.into(), member: format!("w{number}").into() },
+            epoch: ShareSessionEpoch::of(self.workers[number].1),
             connection: number as u64,
             added: vec![self.part],
             forgotten: Vec::new(),
@@ -214,15 +214,15 @@ impl Workers {
         &self,
         harness: &mut Harness,
         ticket: ShareFetchTicket,
-        view: SessionView,
+        view: ShareSessionView,
         truth: &Records,
         dice: &mut Dice,
-    ) -> Result<Phase, (ShareFetchTicket, Vec<WindowPlacement>)> {
+    ) -> Result<Phase, (ShareFetchTicket, Vec<ShareStartOffset>)> {
         let (part, log) = (self.part, harness.published(self.part));
         let position = match view.position(part) {
             _ if log.availability != Availability::Open => return Ok(Phase::Read(ticket, view)),
             Some(seen @ SharePosition::Unstarted) => {
-                return Err((ticket, vec![WindowPlacement { part, seen, offset: log.log_start }]));
+                return Err((ticket, vec![ShareStartOffset { part, seen, offset: log.log_start }]));
             }
             Some(SharePosition::At(position)) if position < log.last_stable => position,
             Some(SharePosition::Blocked) if self.start(harness).is_none() => return Ok(Phase::Process(Vec::new())),

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use oncelog_engine::batch::BatchHeader;
-use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::samples::{TestRecord, assemble, encode, header};
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, ReplyTo};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::uncompared;
@@ -92,9 +92,9 @@ impl Writer {
             };
             // Some keys are rare, so that old records and tombstones stay for several passes.
             let keys = if dice.once_in(5) { 8 * KEYS } else { KEYS };
-            SampleRecord { key: Some(dice.roll(keys).to_string().into_bytes()), value, ..SampleRecord::default() }
+            TestRecord { key: Some(dice.roll(keys).to_string().into_bytes()), value, ..TestRecord::default() }
         };
-        let entries: Vec<SampleRecord> = (0..RECORDS).map(entry).collect();
+        let entries: Vec<TestRecord> = (0..RECORDS).map(entry).collect();
         let front = self.producer.map_or(header(RECORDS), |producer| BatchHeader {
             attributes: 0x10,
             producer_id: producer.id,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use oncelog_engine::batch::BatchHeader;
-use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::samples::{TestRecord, assemble, encode, header};
 use oncelog_engine::{MemberClaim, Outcome, PartitionId, Producer, Refusal, ReplyTo};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::messages::{Command, Reply};
@@ -184,7 +184,7 @@ impl Application {
             ..header(1)
         };
         let key = Some(Record { serial: self.serial as u64, index }.key());
-        let entry = SampleRecord { key, value: Some(b"value".to_vec()), ..SampleRecord::default() };
+        let entry = TestRecord { key, value: Some(b"value".to_vec()), ..TestRecord::default() };
         harness.send_batch(Bytes::from(assemble(&front, &encode(&[entry]))), Some(self.name), part)
     }
 }

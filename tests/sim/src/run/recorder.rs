@@ -8,7 +8,7 @@ use std::sync::Arc;
 use oncelog_cluster::FORMAT;
 use oncelog_engine::batch::contents::BatchContents;
 use oncelog_engine::batch::samples::assemble;
-use oncelog_engine::history::{self, WaitingRow};
+use oncelog_engine::history::{self, UnwrittenHistoryRow};
 use oncelog_engine::{PartitionId, Refusal, ReplyTo, TopicId};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::build::HistorySetting;
@@ -32,7 +32,7 @@ const MOVER_PACE: u64 = 25;
 enum Request {
     Command(Command),
     LastKey(PartitionId),
-    Append(PartitionId, Vec<Arc<WaitingRow>>),
+    Append(PartitionId, Vec<Arc<UnwrittenHistoryRow>>),
 }
 
 enum Answer {
@@ -67,7 +67,7 @@ impl HistoryCalls for Counter<Request, Answer> {
         Ok(key)
     }
 
-    async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRow>>) -> Result<(), Refusal> {
+    async fn append(&self, part: PartitionId, records: Vec<Arc<UnwrittenHistoryRow>>) -> Result<(), Refusal> {
         self.granted(Request::Append(part, records)).await.map(drop)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A restore takes back the promises that were made after its backup. All others must hold, and so must every later one.
 
-use oncelog_engine::log::loss::LossNote;
+use oncelog_engine::log::loss::RestoreLossNote;
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 use oncelog_store::restored;
 
@@ -124,7 +124,7 @@ impl Run {
                 let disk = copy.killed();
                 // A backup that is copied by hand has only the mark. It has no earlier note either, as a snapshot can.
                 if sees_ends || !restored::notes(&disk).expect("a copy has no faults").is_empty() {
-                    let mut note = LossNote::unknown(self.harness.now.wall_ms);
+                    let mut note = RestoreLossNote::unknown(self.harness.now.wall_ms);
                     for (part, end) in unused.reached.iter().filter(|_| sees_ends) {
                         note.raise_end(self.harness.log_dir(*part).display().to_string(), *end);
                     }

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::samples::{TestRecord, assemble, encode, header};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::TxnAddition;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, SortedMap, TransactionalId};
@@ -124,7 +124,7 @@ impl Client {
         };
         *sequence += 1;
         let value_bytes = if self.dice.once_in(20) { LARGE_BYTES } else { self.dice.pick(&[1, 1, 1, 1, 1_000]) };
-        let record = SampleRecord { value: Some(vec![b'x'; value_bytes]), ..SampleRecord::default() };
+        let record = TestRecord { value: Some(vec![b'x'; value_bytes]), ..TestRecord::default() };
         let bytes = Bytes::from(assemble(&front, &encode(&[record])));
         ValidatedBatch {
             header: BatchHeader::read(&bytes).expect("a batch"),

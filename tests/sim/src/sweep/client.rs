@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::contents::BatchContents;
-use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::samples::{TestRecord, assemble, encode, header};
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId};
@@ -124,7 +124,7 @@ impl Client {
         let (key, value) = (vec![u8::try_from(sequence as usize % KEYS).unwrap()], vec![serial; bytes]);
         let (producer_id, producer_epoch) = (producer.id, producer.epoch);
         let front = BatchHeader { attributes: 0x10, producer_id, producer_epoch, base_sequence: sequence, ..header(1) };
-        let entry = SampleRecord { key: Some(key.clone()), value: Some(value.clone()), ..SampleRecord::default() };
+        let entry = TestRecord { key: Some(key.clone()), value: Some(value.clone()), ..TestRecord::default() };
         let batch = Bytes::from(assemble(&front, &encode(&[entry])));
         for _ in 0..PAUSES_MAX {
             match uncompared(self.broker.ask(|harness| harness.send_batch(batch.clone(), Some(ID), part))?) {

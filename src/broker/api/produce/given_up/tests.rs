@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use oncelog_engine::Producer;
 use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::batch::samples::{SampleRecord, assemble, encode, header};
+use oncelog_engine::batch::samples::{TestRecord, assemble, encode, header};
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_runtime::broker::ValidatedBatch;
@@ -56,7 +56,7 @@ async fn start<F: Future + ?Sized>(mut future: Pin<&mut F>) -> Option<F::Output>
 }
 
 fn request(topic: &'static str, acks: i16, header: &BatchHeader) -> ProduceRequest {
-    let batch = Bytes::from(assemble(header, &encode(&[SampleRecord::default()])));
+    let batch = Bytes::from(assemble(header, &encode(&[TestRecord::default()])));
     let data = TopicProduceData::default()
         .with_name(TopicName(StrBytes::from_static_str(topic)))
         .with_partition_data(vec![PartitionProduceData::default().with_records(Some(batch))]);
@@ -65,7 +65,7 @@ fn request(topic: &'static str, acks: i16, header: &BatchHeader) -> ProduceReque
 }
 
 async fn next_offset(ctx: &Ctx, topic: &str) -> i64 {
-    let bytes = Bytes::from(assemble(&header(1), &encode(&[SampleRecord::default()])));
+    let bytes = Bytes::from(assemble(&header(1), &encode(&[TestRecord::default()])));
     let (header, timestamp_type) = (BatchHeader::read(&bytes).unwrap(), TimestampType::CreateTime);
     let batch =
         ValidatedBatch { header, bytes, id: None, durable: false, timestamp_type, protocol: TxnProtocol::Classic };

@@ -11,7 +11,7 @@ use crate::coordinator::OffsetKey;
 use bytes::Bytes;
 
 use super::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, MemberRow, TopicParts, TopicPattern};
-use crate::catalog::{BrokerLevels, CreateTopic, NameCase, ReplicationPolicy, Topic, TopicDefaults};
+use crate::catalog::{BrokerConfigLevels, CreateTopic, NameCase, ReplicationPolicy, Topic, TopicDefaults};
 use crate::coordinator::groups::GroupEffects;
 use crate::coordinator::recover::LoadedRows;
 use crate::coordinator::rows::{RowKey, RowValue};
@@ -181,7 +181,7 @@ impl Bench {
             partitions: 1,
             node_id: 1,
             replication: ReplicationPolicy::Refuse,
-            levels: BrokerLevels::default(),
+            levels: BrokerConfigLevels::default(),
             case: NameCase::Distinguished,
         };
         let spec = CreateTopic { partitions: Some(partitions), ..CreateTopic::by_defaults(name) };

@@ -1,7 +1,7 @@
 //! The records that a share group has given up, on their way to its dead-letter topic (G-709).
 //!
 //! They are written exactly once without a transaction, so that consumers at either isolation level agree. A
-//! [`PendingBatch`] is stored before its batch is appended, and names the batch's producer id and epoch. After a crash the same
+//! [`PendingDeadLetters`] is stored before its batch is appended, and names the batch's producer id and epoch. After a crash the same
 //! batch is sent again, and the partition takes it for the duplicate of an idempotent producer.
 
 use std::ops::Range;
@@ -32,13 +32,13 @@ impl GiveUpCause {
 
 /// Consecutive records that were given up in the same way.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DeadRun {
+pub struct DeadLetterRange {
     pub offsets: Range<Offset>,
     pub deliveries: i16,
     pub cause: GiveUpCause,
 }
 
-impl DeadRun {
+impl DeadLetterRange {
     pub fn records(runs: &[Self]) -> i64 {
         runs.iter().map(|run| length(&run.offsets)).sum()
     }
@@ -59,10 +59,10 @@ impl DeadRun {
 
 /// One batch of dead letters, which may or may not be in its partition. Its base sequence is 0.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PendingBatch {
+pub struct PendingDeadLetters {
     pub to: PartitionId,
     pub producer: Producer,
-    pub runs: Vec<DeadRun>,
+    pub runs: Vec<DeadLetterRange>,
 }
 
 /// What became of records that were given up.
@@ -75,19 +75,19 @@ pub enum GiveUpFate {
 
 /// What a window has given up since its start offset was set.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct GivenUp {
+pub struct GivenUpCounts {
     pub lettered: i64,
     pub dropped: i64,
     /// The newest comes last.
-    pub latest: Vec<(DeadRun, GiveUpFate)>,
-    pub pending_batch: Option<PendingBatch>,
+    pub latest: Vec<(DeadLetterRange, GiveUpFate)>,
+    pub pending_batch: Option<PendingDeadLetters>,
 }
 
 impl ShareWindow {
     /// Returns the records that are given up but not done yet.
-    pub fn dead(&self) -> impl Iterator<Item = DeadRun> {
+    pub fn dead(&self) -> impl Iterator<Item = DeadLetterRange> {
         self.runs_in(self.start()..self.end).filter_map(|(offsets, state)| match *state {
-            RecordState::Dead { deliveries, cause } => Some(DeadRun { offsets, deliveries, cause }),
+            RecordState::Dead { deliveries, cause } => Some(DeadLetterRange { offsets, deliveries, cause }),
             RecordState::Available { .. } | RecordState::Acquired { .. } | RecordState::Done { .. } => None,
         })
     }
@@ -96,16 +96,16 @@ impl ShareWindow {
         self.pending_batch().is_some() || self.runs.values().any(|state| matches!(state, RecordState::Dead { .. }))
     }
 
-    pub fn pending_batch(&self) -> Option<&PendingBatch> {
+    pub fn pending_batch(&self) -> Option<&PendingDeadLetters> {
         self.given_up.pending_batch.as_ref()
     }
 
-    pub(crate) fn set_pending_batch(&mut self, pending_batch: Option<PendingBatch>) {
+    pub(crate) fn set_pending_batch(&mut self, pending_batch: Option<PendingDeadLetters>) {
         Arc::make_mut(&mut self.given_up).pending_batch = pending_batch;
     }
 
     /// Whether all of these records are given up and not done.
-    pub(crate) fn has_dead(&self, runs: &[DeadRun]) -> bool {
+    pub(crate) fn has_dead(&self, runs: &[DeadLetterRange]) -> bool {
         let mut dead = self.dead().peekable();
         runs.iter().all(|wanted| {
             while dead.next_if(|run| run.offsets.end < wanted.offsets.end).is_some() {}
@@ -114,7 +114,7 @@ impl ShareWindow {
     }
 
     /// Makes records that were given up done.
-    pub(crate) fn bury(&mut self, runs: &[DeadRun], fate: GiveUpFate) {
+    pub(crate) fn bury(&mut self, runs: &[DeadLetterRange], fate: GiveUpFate) {
         for run in runs {
             for (offsets, state) in self.cut_out(run.offsets.clone()) {
                 if matches!(state, RecordState::Dead { .. }) {
@@ -123,16 +123,16 @@ impl ShareWindow {
             }
         }
         self.tidy();
-        let GivenUp { lettered, dropped, latest, .. } = Arc::make_mut(&mut self.given_up);
+        let GivenUpCounts { lettered, dropped, latest, .. } = Arc::make_mut(&mut self.given_up);
         let count = if fate == GiveUpFate::Lettered { lettered } else { dropped };
-        *count = count.saturating_add(DeadRun::records(runs));
+        *count = count.saturating_add(DeadLetterRange::records(runs));
         let newest = runs.iter().skip(runs.len().saturating_sub(REMEMBERED_RUNS));
         latest.extend(newest.map(|run| (run.clone(), fate)));
         latest.drain(..latest.len().saturating_sub(REMEMBERED_RUNS));
     }
 
-    pub(super) fn restore_dead(&mut self, runs: &[DeadRun]) {
-        for DeadRun { offsets, deliveries, cause } in runs.iter().cloned() {
+    pub(super) fn restore_dead(&mut self, runs: &[DeadLetterRange]) {
+        for DeadLetterRange { offsets, deliveries, cause } in runs.iter().cloned() {
             for (run, _) in self.cut_out(offsets) {
                 self.runs.insert(run.start, RecordState::Dead { deliveries, cause });
             }

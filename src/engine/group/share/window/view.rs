@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::{GivenUp, RecordState, ShareWindow, length};
+use super::{GivenUpCounts, RecordState, ShareWindow, length};
 use crate::{MemberId, Offset};
 
 /// Records that a member holds.
@@ -17,18 +17,19 @@ pub struct AcquisitionLock {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WindowView {
+pub struct ShareWindowView {
     /// The number of locked records, and the first of their locks.
     pub in_flight: i64,
     pub locks: Vec<AcquisitionLock>,
     /// The number of records whose dead letters are not written yet.
     pub owed: i64,
-    pub given_up: Arc<GivenUp>,
+    pub given_up: Arc<GivenUpCounts>,
 }
 
 impl ShareWindow {
-    pub fn view(&self, max_locks: usize) -> WindowView {
-        let mut view = WindowView { in_flight: 0, locks: Vec::new(), owed: 0, given_up: Arc::clone(&self.given_up) };
+    pub fn view(&self, max_locks: usize) -> ShareWindowView {
+        let mut view =
+            ShareWindowView { in_flight: 0, locks: Vec::new(), owed: 0, given_up: Arc::clone(&self.given_up) };
         for (offsets, state) in self.runs_in(self.start()..self.end) {
             match *state {
                 RecordState::Acquired { deliveries, ref member, until_mono_ms } => {

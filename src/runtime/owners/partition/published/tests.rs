@@ -35,7 +35,7 @@ fn a_sync_in_flight_does_not_bring_a_damaged_partition_back() {
 #[test]
 fn a_late_view_does_not_replace_the_oldest_open_transaction() {
     let shared = SharedPartition::unloaded(0);
-    let holder = OldestOpen { producer: Producer { id: 1, epoch: 0 }, started_wall_ms: 7 };
+    let holder = OldestOpenTxn { producer: Producer { id: 1, epoch: 0 }, started_wall_ms: 7 };
     shared.publish(PartitionView::open(0, 9, 9, None));
     shared.publish(PartitionView::open(0, 5, 3, Some(holder)));
     assert_eq!(shared.published(), PartitionView::open(0, 9, 9, None));

@@ -6,7 +6,7 @@ use oncelog_engine::SortedSet;
 
 use super::*;
 use crate::disk::Disk;
-use crate::log::repair::{self, LogState, LossPolicy, MendKind};
+use crate::log::repair::{self, LossPolicy, RepairInputs, RepairKind};
 
 /// Returns a log with thinned batches, gaps and markers, and its files from before the last compaction.
 fn compacted(has_lists: bool) -> (Compacted, MemDisk) {
@@ -43,7 +43,7 @@ fn repaired(log: &Compacted, disk: &MemDisk, backup: Option<&MemDisk>, case: &st
     let starts = Incarnations::up_to(log.rig.epoch);
     let facts = LogFacts { point, log_start: 0, clean: true, proven_end: 0, tail, starts: &starts };
     let (decided, ongoing, chosen) = (Vec::new(), SortedSet::new(), SortedMap::new());
-    let state = LogState { topic: TOPIC, facts, is_transactional: true, decided, ongoing, chosen };
+    let state = RepairInputs { topic: TOPIC, facts, is_transactional: true, decided, ongoing, chosen };
     let plan = repair::plan(&disk, dir, &state, backup).unwrap();
     let case = format!("{case}: {:?}", plan.mends);
     assert!(plan.is_complete(LossPolicy::Accept), "{case}");
@@ -53,7 +53,7 @@ fn repaired(log: &Compacted, disk: &MemDisk, backup: Option<&MemDisk>, case: &st
     assert_eq!(opened.next_offset(), log.rig.log.next_offset(), "{case}");
     let after = Compacted { rig: Rig { log: opened, state, point, ..Rig::new() }, model: Vec::new(), ..*log };
     assert_eq!(after.damage(&copy), [], "{case}");
-    let lost = plan.mends.iter().filter(|mend| matches!(mend.kind, MendKind::Lost(_)));
+    let lost = plan.mends.iter().filter(|mend| matches!(mend.kind, RepairKind::Lost(_)));
     let lost: Vec<Offset> = lost.flat_map(|mend| mend.offsets.clone()).collect();
     let (gone, left): (Vec<Seen>, _) = log.expected().into_iter().partition(|seen| lost.contains(&seen.offset));
     assert_eq!(after.consume(0, usize::MAX), left, "{case}");

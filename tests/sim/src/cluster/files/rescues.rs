@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use oncelog_cluster::memory::BucketFault;
 use oncelog_cluster::{
-    Bucket, EmergencySnapshot, FinishedCheckpoint, LeaderWriter, RescueUse, RestoreFencing, RestoreRequest,
+    Bucket, EmergencySnapshot, EmergencySnapshotUse, FinishedCheckpoint, LeaderWriter, RestoreFencing, RestoreRequest,
     RestoreResult, restore,
 };
 use oncelog_store::StoreError;
@@ -119,7 +119,7 @@ impl Model {
         let Some(number) = rescued else {
             return assert_eq!(found, self.cuts[&newest.wall_ms], "a rescue has replaced a later checkpoint");
         };
-        assert_eq!(restored.rescue, RescueUse::Used, "the rescue of group {number} is not used");
+        assert_eq!(restored.rescue, EmergencySnapshotUse::Used, "the rescue of group {number} is not used");
         assert_eq!(found, self.rescues().states[&number], "the rescue of group {number} is not what was confirmed");
         self.rescues().restored += 1;
         if self.dice.once_in(4) {
