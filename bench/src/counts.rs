@@ -117,9 +117,10 @@ fn profiled(program: &Path, producers: i32) -> Counts {
     };
     // Valgrind translates all code again from here on, which stalls the broker. The warm-up must cover that.
     control("--instr=on");
-    transact(&server, producers, || control("--zero"));
+    // Only a dump also resets the count of system calls.
+    transact(&server, producers, || control("--dump"));
     control("--dump");
-    let counts = totals_of(&std::fs::read_to_string(server.dir().join("profile.1")).unwrap());
+    let counts = totals_of(&std::fs::read_to_string(server.dir().join("profile.2")).unwrap());
     counts.into_iter().map(|(what, total)| (what, total / f64::from(COUNTED))).collect()
 }
 
