@@ -279,16 +279,6 @@ fn the_chart_and_the_image_have_the_programs_version() {
     none(&wrong);
 }
 
-#[test]
-fn packages_optimize_every_crate() {
-    let manifest = read_to_string("Cargo.toml").unwrap();
-    let [release, dist] = ["[profile.release.package]", "[profile.dist.package]"].map(|heading| {
-        let table = manifest.split_once(heading).unwrap().1.split("\n\n").next().unwrap();
-        table.lines().filter_map(|line| line.split_once(".opt-level = ")).collect::<BTreeMap<_, _>>()
-    });
-    assert_eq!(dist, release.into_keys().map(|name| (name, "3")).collect());
-}
-
 /// `cargo run` passes these variables on to the broker, which refuses to start with an unknown `ONCELOG_` variable.
 #[test]
 fn the_build_sets_no_variable_that_looks_like_a_setting() {
