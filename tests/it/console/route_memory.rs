@@ -8,7 +8,7 @@ use oncelog_http::routes::{self, HttpRoute};
 use oncelog_test_support::error_codes::POLICY_VIOLATION;
 
 use crate::console::OWN;
-use crate::process::child::{Server, free_port};
+use crate::process::child::{Server, free_port, until};
 use crate::process::serve;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
@@ -102,7 +102,10 @@ fn every_route_at_once_stays_within_the_limit_of_a_full_broker() {
         serve(&[&limit, &format!("console.bind={console}"), "durability=relaxed", "log.level=info,oncelog::audit=off"]);
     let admin: SocketAddr = server.admin().parse().unwrap();
     let _consumers = fill(&server);
-    assert!(server.page("/metrics").unwrap().contains(r#"oncelog_group_lag_seconds{group="zzz""#));
+    // On a busy machine the first sample of so many groups takes longer than a scrape waits.
+    let has_lag =
+        || server.page("/metrics").is_some_and(|page| page.contains(r#"oncelog_group_lag_seconds{group="zzz""#));
+    until("the lag of the last group is sampled", has_lag);
     let mut all: Vec<&HttpRoute> = routes::all().collect();
     // The changes delete what the reads are to find.
     all.sort_by_key(|route| route.method != "GET");
