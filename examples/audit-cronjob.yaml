@@ -22,5 +22,7 @@ spec:
           containers:
             - name: audit
               image: registry.example.com/team/oncelog:VERSION
-              command: [/oncelog, group, audit, billing, --since, 25h, --bootstrap, "orders-oncelog:9092"]
+              command: [/oncelog, group, audit, billing, --match, key, --since, 25h, --bootstrap, "orders-oncelog:9092"]
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+              volumeMounts: [{name: ids, mountPath: /tmp}]       # a large audit sorts its ids there
+          volumes: [{name: ids, emptyDir: {}}]

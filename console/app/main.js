@@ -34,7 +34,7 @@ function page({ steps: [first = 'topics', second, third], query }) {
   if (first === 'groups') return second ? html`<${Group} key=${second} id=${second} tab=${third} query=${query} />` : html`<${Groups} query=${query} />`;
   if (first === 'transactions' && (query.of || query.number)) return html`<${Whole} key=${`${query.of} ${query.record} ${query.number}`} topic=${query.of} record=${query.record} number=${query.number} />`;
   if (first === 'transactions') return second ? html`<${Transaction} key=${second} id=${second} />` : html`<${Transactions} query=${query} />`;
-  if (first === 'trace' && second) return html`<${Trace} key=${second} record=${second} />`;
+  if (first === 'trace' && second) return html`<${Trace} key=${second} record=${second} query=${query} />`;
   if (first === 'search') return html`<${Search} query=${query} />`;
   if (first === 'clients') return html`<${Clients} query=${query} />`;
   if (first === 'cluster') return html`<${Cluster} />`;

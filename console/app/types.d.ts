@@ -171,13 +171,14 @@ export type Answer<Path extends string> =
 export type Asked<Value> = { answer: Value | null, problem: Problem | null, since_ms: number | null, again: () => void };
 export type Problem = Error & { status?: number };
 
-export type Progress = { done: number, total: number };
-export type Verdict = 'once' | 'waiting' | 'before_its_start' | 'not_on_record' | 'unverified' | 'again' | 'skipped' | 'no_result';
-export type AuditRow = { topic: string | null, partition: number, first_offset: number, last_offset: number, verdict: Verdict, why: string | null, transaction: number | null };
-export type Audit = { exit_code: 0 | 1 | 3, transactions: number, ranges: AuditRow[], gaps: string[], summary: string[] };
+export type Progress = { done: number, total: number } | { ms: number };
+export type Verdict = 'missing' | 'extra' | 'skipped' | 'repeated' | 'unverified';
+export type Finding = { verdict: Verdict, id: string | null, inputs: string[], results: string[], why: string, transaction: number | null };
+export type Suggestion = { flags: [name: string, value: string][], fit: string };
+export type Audit = { exit_code: 0 | 1 | 3, rule: string | null, findings: Finding[], doubts: string[], summary: string[], suggestions: Suggestion[] };
 export type Hop = {
   group: string | null, transaction: number | null, transactional_id: string | null, at_unix_ms: number | null, why: string, records: Stop[], more: number,
-  outcome: 'committed' | 'aborted' | 'no_result' | 'waiting' | 'skipped' | 'moved_back' | 'unverified',
+  outcome: 'committed' | 'passed' | 'aborted' | 'no_result' | 'extra' | 'waiting' | 'skipped' | 'moved_back' | 'unverified',
 };
 export type Stop = Place & { offset: number, key: string | null, timestamp_unix_ms: number | null, hops: Hop[], end: string | null };
 export type Way = { record: Stop, notes: string[] };

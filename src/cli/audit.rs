@@ -1,67 +1,228 @@
-//! `oncelog group audit`: says for each range of a group's input whether it was processed exactly once.
+//! `oncelog group audit`: counts a group's inputs and results, and lists the ids that do not balance.
+
+use std::io::{self, BufRead, BufReader, BufWriter, Write};
+use std::ops::ControlFlow;
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 
 use oncelog_clock::Clock;
+use oncelog_config::{ConfigFlags, SchemaRegistry};
 use oncelog_engine::history::READER_CLIENT_ID;
-use oncelog_lineage::marks::Matching;
-use oncelog_lineage::verdicts::{Report, Row};
-use oncelog_lineage::{Asker, Failure, Question, Reader};
+use oncelog_lineage::audit::{
+    self, AuditFinding, AuditQuestion, AuditReport, AuditRule, AuditVerdict, ExpectedResults, IdMatch, RepairCounts,
+};
+use oncelog_lineage::{LineageCaller, LineageError, LineageLimits, LineageReader};
+use oncelog_payload::{FieldCondition, RegistryClient};
 use oncelog_tools::progress::ProgressLine;
 
 use super::broker::{BrokerArgs, block_on};
+use super::consume::output::{Registered, SCHEMA_CACHE_BYTES};
 use super::names::GroupName;
-use super::table::{escape, json, table};
+use super::table::{escape, json, table, warn};
 use super::values;
 
 const MEMORY_BYTES: usize = 96 << 20;
 
 const AFTER_HELP: &str = "\
 Exit codes:
-  0  each range is `once`, `waiting` or `before its start`
-  1  input was `skipped`, processed `again`, or has `no result`
+  0  the rule holds, or with --offsets-only, no offset was skipped or repeated
+  1  results are missing or extra, or offsets were skipped or repeated
   2  the audit could not be made
-  3  input is `unverified` or `not on record`";
+  3  something is unverified, or there is no rule
+
+With --missing, 0 means that each missing input is printed or has a copy waiting, and 3 that some may be left.";
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
+#[command(next_help_heading = "Rule")]
+pub(crate) struct RuleArgs {
+    /// What an input and its result have in common: key, trace, header:NAME, or a field such as order.id. Write A=B if the
+    /// input has it in A and the result in B
+    #[arg(long = "match", value_name = "ID")]
+    matching: Option<IdMatch>,
+    /// The topics in which a result may be (default: the one topic that the group writes and does not read)
+    #[arg(long, value_name = "TOPIC,…", value_delimiter = ',', value_parser = NonEmptyStringValueParser::new())]
+    results: Vec<String>,
+    /// The input topics (default: those in which the group has offsets, and which it does not write)
+    #[arg(long, value_name = "TOPIC,…", value_delimiter = ',', value_parser = NonEmptyStringValueParser::new())]
+    inputs: Vec<String>,
+    /// Only inputs with this field must have a result; may be repeated
+    #[arg(long = "where", value_name = "FIELD=VALUE", requires = "matching")]
+    conditions: Vec<FieldCondition>,
+    /// Only records with this field count as results; may be repeated
+    #[arg(long = "results-where", value_name = "FIELD=VALUE", requires = "matching")]
+    result_conditions: Vec<FieldCondition>,
+    /// How many results each input has: one (the default), some (one or more), or at-most-one
+    #[arg(long, value_name = "COUNT", requires = "matching")]
+    expect: Option<ExpectedResults>,
+    /// How long a result may follow its offset, such as 10s (default: 1m for results outside transactions, else 0)
+    #[arg(long, value_name = "DURATION", requires = "matching", value_parser = within_ms)]
+    within: Option<u64>,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[command(after_help = AFTER_HELP)]
+#[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
 pub(crate) struct Audit {
     #[command(flatten)]
     name: GroupName,
     /// Count only what happened since a time such as 2026-12-24T18:00:00Z, or since an age such as 24h
     #[arg(long, alias = "from", value_name = "TIME", value_parser = values::time_or_age)]
     since: Option<i64>,
-    /// Count only what happened until this time or age
+    /// Count only what was written until this time or age
     #[arg(long, value_name = "TIME", value_parser = values::time_or_age)]
     until: Option<i64>,
-    /// Declare that each input has one result with the same `trace` id, `key`, or JSON field such as order.id, and check that
-    #[arg(long = "match", value_name = "trace|key|FIELD")]
-    declared: Option<Matching>,
+    /// Check no rule, but only that no reset and no deletion has skipped or repeated input, as for an aggregation
+    #[arg(long, conflicts_with_all = ["matching", "results"])]
+    offsets_only: bool,
+    /// Print only the inputs whose results are missing, as copies for `oncelog produce TOPIC --json`
+    #[arg(long, requires = "matching")]
+    missing: bool,
+    /// With --missing, print the copies although other groups read the topic, and will get them too
+    #[arg(long, requires = "missing")]
+    allow_other_groups: bool,
+    /// Take the results from a shell command that prints the id of each on a line, such as a query of a database
+    #[arg(long, value_name = "COMMAND", requires = "matching", conflicts_with_all = ["results", "result_conditions"])]
+    results_command: Option<String>,
+    /// Decode Avro and Protobuf with this registry (default: console.schema_registry)
+    #[arg(long, value_name = "URL")]
+    schema_registry: Option<String>,
+    #[command(flatten)]
+    rule: RuleArgs,
+}
+
+/// A bare number could be meant as seconds or as milliseconds.
+fn within_ms(text: &str) -> Result<u64, String> {
+    match text {
+        "0" => Ok(0),
+        _ => oncelog_config::units::duration_ms(text).map(i64::unsigned_abs),
+    }
+}
+
+impl RuleArgs {
+    pub(super) fn rule(&self) -> AuditRule {
+        let Self { matching, results, inputs, conditions, result_conditions, expect, within } = self.clone();
+        AuditRule {
+            matching,
+            inputs,
+            results,
+            conditions,
+            result_conditions,
+            expect: expect.unwrap_or_default(),
+            within_ms: within,
+        }
+    }
 }
 
 impl Audit {
     /// Returns the output and the exit code.
-    pub(crate) fn run(&self, broker: &BrokerArgs, as_json: bool) -> Result<(String, u8), String> {
-        let question = Question {
-            group: self.name.to_string(),
-            since_unix_ms: self.since,
-            until_unix_ms: self.until,
-            declared: self.declared.clone(),
-        };
+    pub(crate) fn run(&self, broker: &BrokerArgs, as_json: bool, flags: ConfigFlags) -> Result<(String, u8), String> {
         if self.since.zip(self.until).is_some_and(|(since, until)| since > until) {
             return Err("--since is later than --until".to_owned());
         }
-        let report =
-            ask(broker, "auditing", async |reader, asker| oncelog_lineage::audit(reader, &question, asker).await)?;
-        Ok((if as_json { json(&report)? } else { text(&report) }, report.exit_code))
+        let command = self.results_command.as_deref().unwrap_or_default();
+        let list = |each: &mut dyn FnMut(&[u8]) -> Result<(), LineageError>| list_results(command, each);
+        let question = AuditQuestion {
+            listed_results: self.results_command.as_ref().map(|_| &list as _),
+            since_unix_ms: self.since,
+            until_unix_ms: self.until,
+            is_offsets_only: self.offsets_only,
+            ..AuditQuestion::new(&self.name, self.rule.rule())
+        };
+        let registry = find_registry(self.schema_registry.as_deref(), flags)?;
+        if self.missing {
+            return Ok((String::new(), self.print_missing(broker, registry.as_ref(), &question)?));
+        }
+        let report = ask(broker, registry.as_ref(), "auditing", async |reader, caller| {
+            audit::audit(reader, &question, caller).await
+        })?;
+        let mut output = if as_json { json(&report)? } else { text(&report) };
+        if report.rule.is_none() && !self.offsets_only && !as_json {
+            output += &advice(&report);
+        }
+        Ok((output, report.exit_code))
     }
+
+    fn print_missing(
+        &self,
+        broker: &BrokerArgs,
+        registry: Option<&SchemaRegistry>,
+        question: &AuditQuestion<'_>,
+    ) -> Result<u8, String> {
+        let mut out = BufWriter::new(io::stdout().lock());
+        let mut written = Ok(());
+        let mut print = |line: &[u8]| {
+            written = out.write_all(line);
+            if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        };
+        let (report, RepairCounts { printed, waiting, ambiguous }) =
+            ask(broker, registry, "auditing", async |reader, caller| {
+                audit::missing_inputs(reader, question, caller, self.allow_other_groups, &mut print).await
+            })?;
+        written.and_then(|()| out.flush()).map_err(|error| format!("cannot write to standard output: {error}"))?;
+        warn(&format!("missing inputs that are printed: {printed}"));
+        if waiting > 0 {
+            warn(&format!("left out, because their copies are waiting: {waiting}"));
+        }
+        if ambiguous > 0 {
+            warn(&format!(
+                "left out, because an id repeats or shares its record, so a copy could repeat a result: {ambiguous}"
+            ));
+        }
+        let is_sure = report.doubts.is_empty()
+            && !report.totals.keys().any(|it| matches!(it, AuditVerdict::Unverified | AuditVerdict::Skipped));
+        if !is_sure {
+            warn("more may be missing: the audit without --missing lists what is deleted or unverified");
+        }
+        Ok(if is_sure && ambiguous == 0 { 0 } else { 3 })
+    }
+}
+
+/// Its standard error is the user's, so that a failure explains itself.
+fn list_results(command: &str, each: &mut dyn FnMut(&[u8]) -> Result<(), LineageError>) -> Result<(), LineageError> {
+    let failed =
+        |why: &dyn std::fmt::Display| LineageError::Unanswerable(format!("--results-command has failed: {why}"));
+    let mut child =
+        Command::new("sh").args(["-c", command]).stdout(Stdio::piped()).spawn().map_err(|error| failed(&error))?;
+    let lines = child.stdout.take().into_iter().flat_map(|out| BufReader::new(out).lines());
+    let listed = (1..).zip(lines).try_for_each(|(number, line)| {
+        let line = line.map_err(|error| failed(&format!("line {number}: {error}")))?;
+        match line.trim_start_matches('\u{feff}').trim() {
+            "" => Ok(()),
+            id => each(id.as_bytes()),
+        }
+    });
+    let status = child.wait().map_err(|error| failed(&error))?;
+    listed.and(if status.success() { Ok(()) } else { Err(failed(&status)) })
+}
+
+pub(super) fn find_registry(named: Option<&str>, flags: ConfigFlags) -> Result<Option<SchemaRegistry>, String> {
+    Ok(match Registered::find(named, flags).map_err(|error| error.to_string())? {
+        Registered::At(registry) => Some(registry),
+        // Records that need it are then unverified, and the report says so.
+        Registered::Absent | Registered::Unknown(_) | Registered::Unwanted => None,
+    })
+}
+
+pub(super) fn lineage_reader(
+    cluster: oncelog_client::ClusterClient,
+    registry: Option<&SchemaRegistry>,
+) -> Result<LineageReader, String> {
+    let registry =
+        registry.map(|settings| RegistryClient::new(settings, SCHEMA_CACHE_BYTES).map(Arc::new)).transpose()?;
+    let limits = LineageLimits { memory_bytes: MEMORY_BYTES, spill_dir: std::env::temp_dir(), spill_bytes: u64::MAX };
+    Ok(LineageReader::new(cluster, registry.as_ref(), limits))
 }
 
 /// Runs an audit or a trace, and shows its progress.
 pub(super) fn ask<T>(
     broker: &BrokerArgs,
+    registry: Option<&SchemaRegistry>,
     doing: &str,
-    work: impl AsyncFnOnce(&mut Reader, &Asker<'_>) -> Result<T, Failure>,
+    work: impl AsyncFnOnce(&mut LineageReader, &LineageCaller<'_>) -> Result<T, LineageError>,
 ) -> Result<T, String> {
     const QUIET_MS: i64 = 1_000;
     let clock = Clock::system();
@@ -72,26 +233,43 @@ pub(super) fn ask<T>(
             display.share(doing, done, total, &format!("{total} records"));
         }
     };
+    let waits = |time: Duration| {
+        display.erase();
+        warn(&format!("waiting {} s for results that may follow their offsets (--within)", time.as_secs()));
+    };
     // Whoever may read the history through the Kafka port gets its entries whole.
-    let asker = Asker { sees: &|_, _| true, progress: &progress };
+    let caller = LineageCaller { progress: &progress, waits: &waits, ..LineageCaller::QUIET };
     let answer = block_on(Box::pin(async {
-        let cluster = broker.connect_as(READER_CLIENT_ID, broker.timeout).await?;
-        work(&mut Reader::new(cluster, MEMORY_BYTES), &asker).await.map_err(|failure| failure.to_string())
+        let mut reader = lineage_reader(broker.connect_as(READER_CLIENT_ID, broker.timeout).await?, registry)?;
+        work(&mut reader, &caller).await.map_err(|failure| match failure {
+            LineageError::Spill(_) => format!("{failure}; TMPDIR names their folder"),
+            LineageError::History(_) | LineageError::Client(_) | LineageError::Unanswerable(_) => failure.to_string(),
+        })
     }));
     display.erase();
     answer?
 }
 
-fn text(report: &Report) -> String {
-    let cells = |row: &Row| {
-        let Row { first_offset: first, last_offset: last, .. } = row;
-        let word = row.verdict.word();
-        vec![
-            format!("{}-{}", escape(row.topic.as_deref().unwrap_or_default()), row.partition),
-            if first == last { first.to_string() } else { format!("{first}-{last}") },
-            row.why.as_ref().map_or_else(|| word.to_owned(), |why| format!("{word}: {}", escape(why))),
-        ]
+pub(super) fn finding_cells(AuditFinding { verdict, id, inputs, results, why, .. }: &AuditFinding) -> Vec<String> {
+    let is_about_results = *verdict == AuditVerdict::Extra && !results.is_empty() || inputs.is_empty();
+    let places = if is_about_results { results } else { inputs }.join(",");
+    [verdict.word(), id.as_deref().unwrap_or("-"), if places.is_empty() { "-" } else { &places }, why]
+        .map(escape)
+        .into()
+}
+
+fn text(report: &AuditReport) -> String {
+    let rule = report.rule.as_ref().map(|rule| format!("Rule: {rule}"));
+    let sentences = rule.iter().chain(&report.doubts).chain(&report.summary).map(|sentence| escape(sentence) + "\n");
+    table(&report.findings.iter().map(finding_cells).collect::<Vec<_>>()) + &sentences.collect::<String>()
+}
+
+fn advice(report: &AuditReport) -> String {
+    let rules = report.suggestions.iter().map(|rule| format!("  {}  # {}\n", escape(&rule.command), rule.fit));
+    let how = if report.suggestions.is_empty() {
+        "No rule was checked, and none fits the latest records. State one with --match and --results.\n"
+    } else {
+        "No rule was checked. If the service promises what fits its latest records, check that with:\n"
     };
-    let sentences = report.gaps.iter().chain(&report.summary).map(|sentence| escape(sentence) + "\n");
-    table(&report.ranges.iter().map(cells).collect::<Vec<_>>()) + &sentences.collect::<String>()
+    format!("{how}{}If a check of the offsets is all that you want, give --offsets-only.\n", rules.collect::<String>())
 }

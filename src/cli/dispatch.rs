@@ -134,11 +134,11 @@ fn run(program: &ProgramHooks) -> Result<ExitCode, CommandFailure> {
         Command::Consume(args) => args.run(args.registry(flags)?).map_err(CommandFailure::System),
         Command::Topic(args) => print(args.run()),
         Command::Group(Group { subcommand: Some(GroupCommand::Audit(audit)), broker, json }) => {
-            let (output, code) = audit.run(&broker, json).map_err(CommandFailure::Audit)?;
+            let (output, code) = audit.run(&broker, json, flags).map_err(CommandFailure::Audit)?;
             return print_verdict(output, code.into());
         }
         Command::Group(args) => print(args.run()),
-        Command::Trace(args) => print(args.run()),
+        Command::Trace(args) => print(args.run(flags)),
         Command::User(args) => print(args.run()),
         Command::Acl(args) => print(args.run()),
         Command::Quota(args) => print(args.run()),

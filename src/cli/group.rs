@@ -46,8 +46,8 @@ pub(crate) enum GroupCommand {
         #[command(flatten)]
         name: GroupName,
     },
-    /// Check that each input of a group was processed exactly once, and list the exceptions
-    Audit(Audit),
+    /// Count the inputs and the results of a group by a rule, and list what is missing or extra
+    Audit(Box<Audit>),
     /// Reset the offsets of a group that has no members
     #[command(alias = "reset-offsets")]
     Reset(Reset),
@@ -92,7 +92,7 @@ impl Group {
         match self.subcommand.as_ref().unwrap_or(&GroupCommand::List) {
             GroupCommand::List => broker.with_cluster(async |cluster| self.list(cluster).await),
             GroupCommand::Show { name } => broker.with_cluster(async |cluster| self.show(cluster, name).await),
-            GroupCommand::Audit(audit) => audit.run(broker, as_json).map(|(output, _)| output),
+            GroupCommand::Audit(audit) => audit.run(broker, as_json, Default::default()).map(|(output, _)| output),
             GroupCommand::Reset(reset) => reset.run(broker, as_json),
             GroupCommand::Settings { name } => broker.with_cluster(async |cluster| self.settings(cluster, name).await),
             GroupCommand::Set { name, changes } => broker.change(async |cluster| {

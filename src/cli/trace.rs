@@ -2,10 +2,11 @@
 
 use clap::Args;
 
+use oncelog_config::ConfigFlags;
 use oncelog_engine::RecordLocation;
-use oncelog_lineage::trace::{self, Hop, Stop, Way};
+use oncelog_lineage::trace::{self, RecordTrace, TraceHop, TraceRule, TracedRecord};
 
-use super::audit::ask;
+use super::audit::{RuleArgs, ask, find_registry};
 use super::broker::BrokerArgs;
 use super::table::{escape, instant, json, warn};
 
@@ -24,12 +25,20 @@ pub(crate) struct Trace {
     /// Print JSON
     #[arg(long, short = 'J')]
     json: bool,
+    /// Apply the rule only to this group (default: to every group)
+    #[arg(long, value_name = "GROUP", requires = "matching")]
+    group: Option<String>,
+    /// Decode Avro and Protobuf with this registry (default: console.schema_registry)
+    #[arg(long, value_name = "URL")]
+    schema_registry: Option<String>,
+    #[command(flatten)]
+    rule: RuleArgs,
     #[command(flatten)]
     broker: BrokerArgs,
 }
 
 impl Trace {
-    pub(crate) fn run(&self) -> Result<String, String> {
+    pub(crate) fn run(&self, flags: ConfigFlags) -> Result<String, String> {
         let named = match (&self.key, self.record.contains(':')) {
             (None, true) => Some(self.record.parse::<RecordLocation>()?),
             (Some(_), false) => None,
@@ -37,17 +46,19 @@ impl Trace {
                 return Err("name the record either as TOPIC:PARTITION:OFFSET, or as TOPIC --key KEY".to_owned());
             }
         };
-        let (ways, count) = ask(&self.broker, "searching", async |reader, asker| {
+        let rule = TraceRule { group: self.group.clone(), rule: self.rule.rule() };
+        let registry = find_registry(self.schema_registry.as_deref(), flags)?;
+        let (ways, count) = ask(&self.broker, registry.as_ref(), "searching", async |reader, caller| {
             let (places, count) = match &self.key {
-                Some(key) => trace::find(reader, &self.record, key, asker).await?,
+                Some(key) => trace::find(reader, &self.record, key, caller).await?,
                 None => (Vec::from_iter(named), 1),
             };
             let mut ways = Vec::new();
             for place in &places {
                 let way = if self.back {
-                    trace::back(reader, place, asker).await
+                    trace::back(reader, place, &rule, caller).await
                 } else {
-                    trace::forward(reader, place, asker).await
+                    trace::forward(reader, place, &rule, caller).await
                 };
                 ways.push(way?);
             }
@@ -62,13 +73,17 @@ impl Trace {
     }
 }
 
-fn text(Way { record, notes }: &Way) -> String {
+fn text(RecordTrace { record, notes }: &RecordTrace) -> String {
     let mut lines = Vec::new();
     add_stop(record, "", &mut lines);
     lines.iter().chain(notes).map(|line| escape(line) + "\n").collect()
 }
 
-fn add_stop(Stop { topic, partition, offset, key, hops, end, .. }: &Stop, indent: &str, lines: &mut Vec<String>) {
+fn add_stop(
+    TracedRecord { topic, partition, offset, key, hops, end, .. }: &TracedRecord,
+    indent: &str,
+    lines: &mut Vec<String>,
+) {
     let key = key.as_ref().map(|key| format!("  key {key}")).unwrap_or_default();
     lines.push(format!("{indent}{topic}:{partition}:{offset}{key}"));
     for hop in hops {
@@ -80,7 +95,7 @@ fn add_stop(Stop { topic, partition, offset, key, hops, end, .. }: &Stop, indent
     lines.extend(end.iter().map(|why| format!("{indent}  {why}")));
 }
 
-fn describe(hop: &Hop) -> String {
+fn describe(hop: &TraceHop) -> String {
     let group = hop.group.as_ref().map(|group| format!("{group}: ")).unwrap_or_default();
     let id = hop.transactional_id.as_deref().unwrap_or_default();
     let transaction =

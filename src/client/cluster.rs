@@ -20,7 +20,7 @@ pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PartitionName {
     pub topic: Arc<str>,
     pub index: i32,
@@ -99,6 +99,10 @@ impl ClusterClient {
     fn new(bootstrap: BootstrapOptions, client_id: &str, request_timeout: Duration) -> Self {
         let (nodes, node_ids, open) = Default::default();
         Self { bootstrap, client_id: client_id.to_owned(), request_timeout, nodes, node_ids, open, is_pinned: false }
+    }
+
+    pub fn request_timeout(&self) -> Duration {
+        self.request_timeout
     }
 
     /// Sends one request. The caller must check the error codes in the response.

@@ -24,6 +24,7 @@ pub mod redrive;
 mod retrying;
 mod security;
 mod share_groups;
+mod stable;
 mod streams_groups;
 mod topics;
 
@@ -38,6 +39,7 @@ pub use reader::{ClientFetchSessions, Isolation, OffsetSpec, PartitionRead, deco
 pub use retrying::retrying;
 pub use security::{ClientSecurity, SaslLogin};
 pub use share_groups::ShareStart;
+pub use stable::StableEnd;
 pub use streams_groups::{HeldTask, StreamsDetails};
 pub use topics::{PartitionMetadata, SettingOrigin, TopicMetadata, TopicSetting};
 

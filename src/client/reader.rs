@@ -17,10 +17,11 @@ use super::cluster::{RETRY_BACKOFF, RequestRecipient, text};
 use super::codes::{FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, NOT_LEADER_OR_FOLLOWER};
 use super::{ClientError, ClusterClient, PartitionName, records};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Isolation {
     ReadUncommitted,
     /// Only non-transactional records and those of committed transactions are visible.
+    #[default]
     ReadCommitted,
 }
 

@@ -10,7 +10,7 @@ use oncelog_admin_api::{DEFAULT_LIMIT, MAX_LIMIT};
 use oncelog_engine::RecordLocation;
 use oncelog_engine::coordinator::describe::TxnFilter;
 use oncelog_engine::{Offset, SortedMap};
-use oncelog_payload::SearchFilter as RecordFilter;
+use oncelog_payload::{FieldCondition, SearchFilter as RecordFilter};
 
 use super::ApiError;
 use crate::admin::history::query::HistoryQuery;
@@ -23,6 +23,7 @@ pub(super) const MAX_ROWS: usize = 500;
 const ROWS: usize = 200;
 const MAX_CUT_BYTES: usize = 1_024;
 const MAX_SEARCH_BYTES: usize = 1_024;
+const TOO_LONG: &str = "Search for at most 1,024 bytes.";
 const MAX_CONDITIONS: usize = 16;
 const STARTS: &str = "newest, oldest, offset:N, time:MS, or the next field of a response";
 pub(super) const NUMBER: &str = "a whole number";
@@ -147,6 +148,18 @@ impl<'a> Parameters<'a> {
         self.query.parsed(name, expected)
     }
 
+    pub(super) fn conditions(&mut self, name: &str) -> Result<Vec<FieldCondition>, ApiError> {
+        let all = self.query.take_all(name).map_err(ApiError::invalid)?;
+        if all.iter().any(|it| it.len() > MAX_SEARCH_BYTES) {
+            return Err(ApiError::invalid(TOO_LONG));
+        } else if all.len() > MAX_CONDITIONS {
+            return Err(ApiError::invalid(format!("Search for at most {MAX_CONDITIONS} fields.")));
+        }
+        all.iter()
+            .map(|text| text.parse().map_err(|why| ApiError::invalid(format!("{name} is {text:?}: {why}."))))
+            .collect()
+    }
+
     pub(crate) fn bounded(&mut self, name: &str, default: usize, max: usize) -> Result<usize, ApiError> {
         Ok(self.take(name, "a whole number, 0 or more")?.unwrap_or(default).min(max))
     }
@@ -178,18 +191,13 @@ impl<'a> Parameters<'a> {
         };
         let text = self.text("search")?;
         let key = self.text("key")?;
-        let conditions = self.query.take_all("where").map_err(ApiError::invalid)?;
-        if conditions.iter().chain([&text, &key]).any(|it| it.len() > MAX_SEARCH_BYTES) {
-            return Err(ApiError::invalid("Search for at most 1,024 bytes."));
-        } else if conditions.len() > MAX_CONDITIONS {
-            return Err(ApiError::invalid(format!("Search for at most {MAX_CONDITIONS} fields.")));
+        if text.len().max(key.len()) > MAX_SEARCH_BYTES {
+            return Err(ApiError::invalid(TOO_LONG));
         }
-        let condition =
-            |text: &String| text.parse().map_err(|why| ApiError::invalid(format!("where is {text:?}: {why}.")));
         let filter = RecordFilter {
             text,
             key: Some(key).filter(|key| !key.is_empty()),
-            conditions: conditions.iter().map(condition).collect::<Result<_, _>>()?,
+            conditions: self.conditions("where")?,
             until_unix_ms: self.take("until_unix_ms", NUMBER)?,
         };
         let producer = self.take("producer", NUMBER)?;

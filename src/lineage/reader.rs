@@ -1,187 +1,299 @@
-//! Reads the records of a range, and says why some are missing.
+//! Reads records, and says why some are missing. [`LineageReader::scan`] goes through a long range once, and
+//! [`LineageReader::read_span`] serves the many short ranges that entries of the history name.
 
 use std::ops::{ControlFlow, Range};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
-use oncelog_client::codes::{KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION};
-use oncelog_client::history::{OffsetSpanReader, ReadProgress, WantedOffsets};
-use oncelog_client::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName};
+use oncelog_client::codes::{
+    KAFKA_STORAGE_ERROR, OFFSET_OUT_OF_RANGE, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION,
+};
+use oncelog_client::history::{HistoryError, HistoryReader, OffsetSpanReader, ReadProgress, WantedOffsets};
+use oncelog_client::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName, PartitionRead, retrying};
 use oncelog_engine::batch::contents::{BatchContents, StoredRecord};
 use oncelog_engine::batch::{BatchHeader, RecordsError};
 use oncelog_engine::history::HistoryEntry;
-use oncelog_engine::{Offset, SortedMap};
+use oncelog_engine::log::restore_gaps::UnusedOffsets;
+use oncelog_engine::{Offset, Producer, SortedMap};
+use oncelog_payload::{RecordPart, RegistryClient, SchemaDecoder, ShownRecord};
 
-use crate::ahead::{Limits, MarksAhead};
-use crate::marks::{Lack, Mark, Matching, Seen};
+const FETCH_WAIT: Duration = Duration::from_millis(500);
+const REGISTRY_PATIENCE: Duration = Duration::from_secs(30);
 
-/// The memory of a record that an audit keeps, with its share of the indexes.
-const RECORD_BYTES: usize = 160;
+pub(crate) type VisitRecord<'a> = dyn FnMut(&BatchHeader, &ShownRecord<'_>) -> ControlFlow<()> + 'a;
 
-pub(crate) type Missing = Option<(Range<Offset>, Lack)>;
-pub(crate) type Visit<'a> = dyn FnMut(&BatchHeader, &StoredRecord<'_>) -> ControlFlow<()> + 'a;
-/// Gets a batch and the offsets that are left, and takes those that it has visited off them.
-type VisitBatch<'a> = dyn FnMut(&BatchHeader, &Bytes, &mut Range<Offset>) -> Result<ControlFlow<()>, RecordsError> + 'a;
-
-pub struct Reader {
-    pub(crate) cluster: ClusterClient,
-    spans: OffsetSpanReader,
-    max_batch_bytes: usize,
-    /// The most records that are held for one purpose.
-    pub(crate) max_records: usize,
-    /// For each topic id and partition, the offset below which nothing can be read, so that it is not asked for again.
-    unreadable: SortedMap<(Mark, i32), (Offset, Lack)>,
-    ahead: MarksAhead,
+/// What one audit or trace may use.
+#[derive(Debug, Clone)]
+pub struct LineageLimits {
+    pub memory_bytes: usize,
+    /// Where an audit sorts the ids that do not fit into memory. Its files have no names.
+    pub spill_dir: PathBuf,
+    /// The most bytes of ids. The files take up to three times as much.
+    pub spill_bytes: u64,
 }
 
-impl Reader {
-    /// An audit or a trace takes about `memory_bytes`. Connect with the client id of the history's readers.
-    pub fn new(cluster: ClusterClient, memory_bytes: usize) -> Self {
-        Self {
-            cluster,
-            spans: OffsetSpanReader::new(memory_bytes / 8),
-            max_batch_bytes: memory_bytes / 2,
-            max_records: memory_bytes / 4 / RECORD_BYTES,
-            unreadable: SortedMap::new(),
-            ahead: MarksAhead::default(),
+/// Why records were not read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum UnreadCause {
+    Deleted,
+    Denied,
+    /// Their topic hides aborted records, or an open transaction holds them back.
+    Hidden,
+    Damaged,
+    TooMany,
+}
+
+impl UnreadCause {
+    /// Completes a sentence about records.
+    pub(crate) fn predicate(self) -> &'static str {
+        match self {
+            Self::Deleted => "are deleted or compacted away",
+            Self::Denied => "are in a topic that you may not read",
+            Self::Hidden => "are hidden by their topic or by an open transaction",
+            Self::Damaged => "are in a damaged partition",
+            Self::TooMany => "are too many to compare",
         }
     }
 
-    /// Visits the records in their order. Those after a break count as too many.
-    pub(crate) async fn read<'a>(
+    fn of(failure: ClientError) -> Result<Self, ClientError> {
+        match failure.code() {
+            Some(TOPIC_AUTHORIZATION_FAILED) => Ok(Self::Denied),
+            Some(KAFKA_STORAGE_ERROR) => Ok(Self::Damaged),
+            Some(OFFSET_OUT_OF_RANGE | UNKNOWN_TOPIC_OR_PARTITION) => Ok(Self::Deleted),
+            Some(_) | None => Err(failure),
+        }
+    }
+
+    /// Returns why the entry does not name all that its transaction wrote.
+    pub(crate) fn of_results(entry: &HistoryEntry) -> Option<Self> {
+        let is_unknown = entry.wrote.values().flatten().any(|span| span.first.is_none() || span.end.is_none());
+        entry.cut.then_some(Self::TooMany).or(is_unknown.then_some(Self::Damaged))
+    }
+}
+
+/// A range of one partition, which [`LineageReader::scan`] reads, and what it has found missing.
+#[derive(Default)]
+pub(crate) struct PartitionScan<'a> {
+    part: PartitionName,
+    left: Range<Offset>,
+    /// The parts of each record that are decoded.
+    decoded: &'a [RecordPart],
+    pub(crate) isolation: Isolation,
+    /// With it, the records of other producers are passed over.
+    pub(crate) writer: Option<Producer>,
+    /// With these, the scan notes the offsets that hold nothing, and are not among them.
+    pub(crate) unused: Option<&'a UnusedOffsets>,
+    /// Where the last hole ends.
+    pub(crate) hole_end: Option<Offset>,
+    /// The timestamp of the first record after the last hole, or of the first record at all.
+    pub(crate) whole_from_ms: Option<i64>,
+    hides_aborted: Option<bool>,
+}
+
+impl<'a> PartitionScan<'a> {
+    pub(crate) fn new(part: &PartitionName, offsets: Range<Offset>, decoded: &'a [RecordPart]) -> Self {
+        Self { part: part.clone(), left: offsets, decoded, ..Self::default() }
+    }
+}
+
+pub struct LineageReader {
+    pub(crate) cluster: ClusterClient,
+    pub(crate) limits: LineageLimits,
+    spans: OffsetSpanReader,
+    decoder: SchemaDecoder,
+}
+
+impl LineageReader {
+    /// Connect with the client id of the history's readers, and call this within the runtime.
+    pub fn new(cluster: ClusterClient, registry: Option<&Arc<RegistryClient>>, limits: LineageLimits) -> Self {
+        let spans = OffsetSpanReader::new(limits.memory_bytes / 8);
+        Self { cluster, limits, spans, decoder: SchemaDecoder::new(registry, REGISTRY_PATIENCE) }
+    }
+
+    /// Returns `None` if the broker has no history that this user may read.
+    pub(crate) async fn history(&mut self) -> Result<Option<HistoryReader>, HistoryError> {
+        match HistoryReader::open(&mut self.cluster).await {
+            Err(HistoryError::Absent | HistoryError::Foreign | HistoryError::Denied) => Ok(None),
+            Err(HistoryError::Client(failure)) => Ok(UnreadCause::of(failure).map(|_| None)?),
+            opened => opened.map(Some),
+        }
+    }
+
+    /// Returns the id and the partitions of a topic.
+    pub(crate) async fn topic(
         &mut self,
-        wanted: &WantedOffsets<'_>,
-        upcoming: impl Iterator<Item = WantedOffsets<'a>>,
-        visit: &mut Visit<'_>,
-    ) -> Result<Missing, ClientError> {
-        let max_bytes = self.max_batch_bytes;
-        let mut visit_batch = |header: &BatchHeader, batch: &Bytes, left: &mut Range<Offset>| {
-            for record in BatchContents::of(batch, max_bytes)?.records() {
-                let record = record?;
-                if !left.contains(&record.offset) {
-                    continue;
+        name: &str,
+    ) -> Result<Result<(String, Vec<PartitionName>), UnreadCause>, ClientError> {
+        let found =
+            async { Ok((self.cluster.topic_id(name).await?, self.cluster.topic(name).await?.parts().collect())) };
+        found.await.map(Ok).or_else(|failure| UnreadCause::of(failure).map(Err))
+    }
+
+    /// Visits the records in their order, and returns why it could not reach the end. What retention deletes meanwhile is a hole.
+    pub(crate) async fn scan(
+        &mut self,
+        scan: &mut PartitionScan<'_>,
+        visit: &mut VisitRecord<'_>,
+    ) -> Result<Option<UnreadCause>, ClientError> {
+        while !scan.left.is_empty() {
+            let from = SortedMap::from([(scan.part.clone(), scan.left.start)]);
+            let timeout = self.cluster.request_timeout();
+            let fetch = async || match self.cluster.read(&from, scan.isolation, FETCH_WAIT).await {
+                Ok(mut reads) => Ok(Ok(reads.pop())),
+                Err(failure) => UnreadCause::of(failure).map(Err),
+            };
+            match retrying(timeout, fetch).await? {
+                Ok(Some(read)) if read.next <= read.from && read.end <= read.from => {
+                    return Ok(Some(UnreadCause::Hidden));
                 }
-                if visit(header, &record).is_break() {
-                    return Ok(ControlFlow::Break(()));
+                Ok(Some(read)) => match self.visit_read(&read, scan, visit).await {
+                    Ok(ControlFlow::Break(cause)) => return Ok(cause),
+                    Ok(ControlFlow::Continue(())) => {}
+                    Err(failure) => return UnreadCause::of(failure).map(Some),
+                },
+                // A quota has held the response back.
+                Ok(None) => {}
+                Err(UnreadCause::Deleted) => {
+                    let start = self.cluster.offset(&scan.part, scan.isolation, OffsetSpec::Start).await?;
+                    if start <= scan.left.start {
+                        return Ok(Some(UnreadCause::Deleted));
+                    }
+                    scan.left.start = start;
+                    scan.hole_end = Some(start);
+                    scan.whole_from_ms = None;
                 }
-                left.start = record.offset + 1;
+                Err(cause) => return Ok(Some(cause)),
             }
-            Ok(ControlFlow::Continue(()))
-        };
-        self.read_batches(wanted, upcoming, &mut visit_batch).await
+        }
+        Ok(None)
     }
 
-    /// Works like [`Self::read`] for the marks of the records. `declared` must be the same in all calls.
-    pub(crate) async fn read_marks<'a>(
+    async fn visit_read(
         &mut self,
-        wanted: &WantedOffsets<'_>,
-        upcoming: impl Iterator<Item = WantedOffsets<'a>>,
-        declared: Option<&Matching>,
-        visit: &mut dyn FnMut(Seen) -> ControlFlow<()>,
-    ) -> Result<Missing, ClientError> {
-        let key = (Mark::of(wanted.topic_id), wanted.partition);
-        let limits = Limits { batch_bytes: self.max_batch_bytes, records: self.max_records };
-        let mut ahead = std::mem::take(&mut self.ahead);
-        let mut visit_batch = |header: &BatchHeader, batch: &Bytes, left: &mut Range<Offset>| {
-            let offsets = left.start.max(header.base_offset)..left.end.min(header.next_offset());
-            ahead.visit(key, batch, offsets, declared, limits, &mut |seen| {
-                visit(seen)?;
-                left.start = seen.offset + 1;
-                ControlFlow::Continue(())
-            })
-        };
-        let missing = self.read_batches(wanted, upcoming, &mut visit_batch).await;
-        self.ahead = ahead;
-        missing
+        read: &PartitionRead,
+        scan: &mut PartitionScan<'_>,
+        visit: &mut VisitRecord<'_>,
+    ) -> Result<ControlFlow<Option<UnreadCause>>, ClientError> {
+        for batch in &read.batches {
+            let header = BatchHeader::read(batch).ok_or(RecordsError::Record)?;
+            let contents = match BatchContents::of(batch, self.limits.memory_bytes / 2) {
+                Err(RecordsError::OverBudget) => return Ok(ControlFlow::Break(Some(UnreadCause::TooMany))),
+                contents => contents?,
+            };
+            for record in contents.records() {
+                let record = record?;
+                if !scan.left.contains(&record.offset) || scan.writer.is_some_and(|it| header.producer() != Some(it)) {
+                    continue;
+                } else if record.offset > scan.left.start {
+                    self.skip_to(record.offset, read, scan).await?;
+                }
+                scan.left.start = record.offset + 1;
+                scan.whole_from_ms.get_or_insert(record.timestamp);
+                if visit(&header, &self.show(&scan.part.topic, &record, scan.decoded).await).is_break() {
+                    return Ok(ControlFlow::Break(None));
+                }
+            }
+        }
+        self.skip_to(read.next.min(scan.left.end), read, scan).await?;
+        Ok(ControlFlow::Continue(()))
     }
 
-    async fn read_batches<'a>(
+    async fn show<'a>(&mut self, topic: &str, record: &'a StoredRecord<'a>, parts: &[RecordPart]) -> ShownRecord<'a> {
+        let mut shown = ShownRecord { record, key: None, value: None };
+        if let Some(key) = record.key.filter(|_| parts.contains(&RecordPart::Key)) {
+            shown.key = self.decoder.decode_part(topic, RecordPart::Key, key).await;
+        }
+        if let Some(value) = record.value.filter(|_| parts.contains(&RecordPart::Value)) {
+            shown.value = self.decoder.decode_part(topic, RecordPart::Value, value).await;
+        }
+        shown
+    }
+
+    /// Passes offsets without a visible record. Markers, aborted records and the gap of a restore are no hole.
+    async fn skip_to(
+        &mut self,
+        end: Offset,
+        read: &PartitionRead,
+        scan: &mut PartitionScan<'_>,
+    ) -> Result<(), ClientError> {
+        let mut next = std::mem::replace(&mut scan.left.start, end);
+        let Some(unused) = scan.unused else { return Ok(()) };
+        let passed = read.hidden.partition_point(|head| head.header.next_offset() <= next);
+        let hidden = read.hidden.iter().skip(passed).map(|head| head.header.base_offset..head.header.next_offset());
+        for filled in hidden.take_while(|offsets| offsets.start < end).chain(std::iter::once(end..end)) {
+            if unused.used_in(next..filled.start) > 0 {
+                if scan.hides_aborted.is_none() {
+                    scan.hides_aborted = Some(Box::pin(self.cluster.hides_aborted(&scan.part, next)).await?);
+                }
+                if scan.hides_aborted == Some(false) || !Box::pin(self.cluster.is_hidden(&scan.part, next)).await? {
+                    scan.hole_end = Some(filled.start);
+                    scan.whole_from_ms = None;
+                }
+            }
+            next = filled.end;
+        }
+        Ok(())
+    }
+
+    /// Visits the records in their order, and returns why some are missing. Those after a break count as too many.
+    pub(crate) async fn read_span<'a>(
         &mut self,
         wanted: &WantedOffsets<'_>,
         mut upcoming: impl Iterator<Item = WantedOffsets<'a>>,
-        visit: &mut VisitBatch<'_>,
-    ) -> Result<Missing, ClientError> {
-        let key = (Mark::of(wanted.topic_id), wanted.partition);
-        let Range { start, end } = wanted.offsets;
+        visit: &mut dyn FnMut(&BatchHeader, &StoredRecord<'_>) -> ControlFlow<()>,
+    ) -> Result<Option<UnreadCause>, ClientError> {
+        let max_bytes = self.limits.memory_bytes / 2;
         let mut left = wanted.clone();
         loop {
-            let cut = self.unreadable.get(&key).filter(|(below, _)| *below > start);
-            let cut = cut.map(|&(below, lack)| (start..below.min(end), lack));
-            left.offsets.start = left.offsets.start.max(cut.as_ref().map_or(start, |(offsets, _)| offsets.end));
-            if left.offsets.is_empty() {
-                return Ok(cut);
-            }
-            let first = left.offsets.start;
-            let unreadable = match self.read_on(&mut left, &mut upcoming, visit).await {
-                Ok(ReadProgress::End) => return Ok(cut),
-                Ok(ReadProgress::Stopped) => {
-                    return Ok(Some((cut.map_or(left.offsets.start, |_| start)..end, Lack::TooMany)));
-                }
-                Ok(ReadProgress::Hidden | ReadProgress::Open) => return Ok(Some((start..end, Lack::Hidden))),
-                Ok(ReadProgress::Compacted) => return Ok(Some((start..end, Lack::Compacted))),
-                Ok(ReadProgress::Gone) => match self.log(wanted.topic, wanted.topic_id, wanted.partition).await? {
-                    Some(log) if log.start <= first => {
-                        let worse = cut.map(|(_, lack)| lack).filter(|lack| *lack != Lack::Deleted);
-                        return Ok(Some((start..end, worse.unwrap_or(Lack::Compacted))));
-                    }
-                    log => (log.map_or(Offset::MAX, |log| log.start), Lack::Deleted),
-                },
-                Err(failure) if failure.code() == Some(TOPIC_AUTHORIZATION_FAILED) => (Offset::MAX, Lack::Denied),
-                Err(failure) if failure.code() == Some(KAFKA_STORAGE_ERROR) => (Offset::MAX, Lack::Damaged),
-                Err(failure) => return Err(failure),
+            let mut next = left.offsets.start;
+            let mut visit_batch = |batch: &Bytes| {
+                let header = BatchHeader::read(batch).ok_or(RecordsError::Record)?;
+                next = header.next_offset();
+                visit_records(&BatchContents::of(batch, max_bytes)?, &left.offsets, &mut |record| {
+                    visit(&header, record)
+                })
             };
-            self.unreadable.insert(key, unreadable);
-        }
-    }
-
-    /// Takes the visited records off `left`.
-    async fn read_on<'a>(
-        &mut self,
-        left: &mut WantedOffsets<'_>,
-        upcoming: impl Iterator<Item = WantedOffsets<'a>>,
-        visit: &mut VisitBatch<'_>,
-    ) -> Result<ReadProgress, ClientError> {
-        let wanted = left.clone();
-        let mut failure = None;
-        let mut take = |batch: &Bytes| {
-            let header = BatchHeader::read(batch).ok_or(RecordsError::Record);
-            header.and_then(|header| visit(&header, batch, &mut left.offsets)).unwrap_or_else(|error| {
-                failure = Some(error).filter(|error| !matches!(error, RecordsError::OverBudget));
-                ControlFlow::Break(())
-            })
-        };
-        let reached = self.spans.read(&mut self.cluster, &wanted, upcoming, &mut take).await?;
-        failure.map_or(Ok(reached), |error| Err(error.into()))
-    }
-
-    /// Returns `None` if the topic does not exist, or the user may not see it.
-    pub(crate) async fn topic_id(&mut self, topic: &str) -> Result<Option<String>, ClientError> {
-        match self.cluster.topic_id(topic).await {
-            Err(failure) if matches!(failure.code(), Some(UNKNOWN_TOPIC_OR_PARTITION | TOPIC_AUTHORIZATION_FAILED)) => {
-                Ok(None)
+            let mut failure = None;
+            let mut take = |batch: &Bytes| {
+                visit_batch(batch).unwrap_or_else(|error| {
+                    failure = Some(error).filter(|error| !matches!(error, RecordsError::OverBudget));
+                    ControlFlow::Break(())
+                })
+            };
+            let reached = self.spans.read(&mut self.cluster, &left, &mut upcoming, &mut take).await;
+            failure.map_or(Ok(()), Err)?;
+            match reached {
+                Ok(ReadProgress::End) => return Ok((left != *wanted).then_some(UnreadCause::Deleted)),
+                Ok(ReadProgress::Stopped) => return Ok(Some(UnreadCause::TooMany)),
+                Ok(ReadProgress::Hidden | ReadProgress::Open) => return Ok(Some(UnreadCause::Hidden)),
+                Ok(ReadProgress::Compacted) => return Ok(Some(UnreadCause::Deleted)),
+                Err(failure) => return UnreadCause::of(failure).map(Some),
+                Ok(ReadProgress::Gone) => {
+                    let part = PartitionName::new(wanted.topic, wanted.partition);
+                    match self.cluster.offset(&part, Isolation::ReadUncommitted, OffsetSpec::Start).await {
+                        Ok(start) if start > next => left.offsets.start = start,
+                        Ok(_) => return Ok(Some(UnreadCause::Deleted)),
+                        Err(failure) => return UnreadCause::of(failure).map(Some),
+                    }
+                }
             }
-            id => id.map(Some),
         }
-    }
-
-    /// Returns the offsets of the partition, unless its topic is deleted.
-    pub(crate) async fn log(
-        &mut self,
-        topic: &str,
-        topic_id: &str,
-        partition: i32,
-    ) -> Result<Option<Range<Offset>>, ClientError> {
-        if self.topic_id(topic).await?.is_none_or(|id| id != topic_id) {
-            return Ok(None);
-        }
-        let part = PartitionName::new(topic, partition);
-        let start = self.cluster.offset(&part, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
-        Ok(Some(start..self.cluster.offset(&part, Isolation::ReadUncommitted, OffsetSpec::End).await?))
     }
 }
 
-/// Returns why the entry does not name all that its transaction wrote.
-pub(crate) fn unnamed_results(entry: &HistoryEntry) -> Option<Lack> {
-    let is_unknown = entry.wrote.values().flatten().any(|span| span.first.is_none() || span.end.is_none());
-    entry.cut.then_some(Lack::TooMany).or(is_unknown.then_some(Lack::Damaged))
+fn visit_records(
+    batch: &BatchContents<'_>,
+    offsets: &Range<Offset>,
+    visit: &mut dyn FnMut(&StoredRecord<'_>) -> ControlFlow<()>,
+) -> Result<ControlFlow<()>, RecordsError> {
+    for record in batch.records() {
+        let record = record?;
+        if offsets.contains(&record.offset) && visit(&record).is_break() {
+            return Ok(ControlFlow::Break(()));
+        }
+    }
+    Ok(ControlFlow::Continue(()))
 }

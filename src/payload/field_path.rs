@@ -40,15 +40,6 @@ impl FieldPath {
         let is_usable = !is_too_deep(json) && is_json(json);
         is_usable.then(|| walk(&[Some(self.0.as_bytes())], is_protobuf, &mut Tokens(json), is_wanted))?.ok()
     }
-
-    /// Calls `visit` for each value at this path, with the JSON from that value on.
-    pub fn visit(&self, json: &[u8], visit: &mut dyn FnMut(&[u8])) {
-        self.has(json, false, &mut |Tokens(rest)| {
-            let start = rest.iter().position(|byte| !byte.is_ascii_whitespace() && !b",:".contains(byte));
-            start.and_then(|start| rest.get(start..)).into_iter().for_each(&mut *visit);
-            Ok(false)
-        });
-    }
 }
 
 pub(super) fn is_json(bytes: &[u8]) -> bool {

@@ -5,6 +5,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Serialize};
 
 use oncelog_engine::Offset;
+use oncelog_engine::batch::contents::StoredRecord;
 
 use super::json::checksum;
 use super::{SchemaFramed, ShownRecord, ValueMeaning};
@@ -72,6 +73,35 @@ impl<'a> Payload<'a> {
     }
 }
 
+impl<'a> JsonRecord<'a> {
+    fn of(topic: &'a str, partition: i32, record: &StoredRecord<'a>) -> Self {
+        let header = |(name, value): (_, Option<_>)| Header { name: Payload::of(name), value: value.map(Payload::of) };
+        Self {
+            topic,
+            partition,
+            offset: record.offset,
+            timestamp_unix_ms: record.timestamp,
+            key: record.key.map(Payload::of),
+            value: record.value.map(Payload::of),
+            headers: record.headers().map(header).collect(),
+        }
+    }
+}
+
+/// Appends the record as it is stored, with one more header in place of those with its name.
+pub fn write_copy(
+    topic: &str,
+    partition: i32,
+    record: &StoredRecord<'_>,
+    (name, value): (&str, &str),
+    out: &mut Vec<u8>,
+) -> serde_json::Result<()> {
+    let mut copy = JsonRecord::of(topic, partition, record);
+    copy.headers.retain(|header| !matches!(header.name, Payload::Text(other) if other == name));
+    copy.headers.push(Header { name: Payload::Text(name), value: Some(Payload::Text(value)) });
+    serde_json::to_writer(out, &copy)
+}
+
 /// Appends the record to `out`, without a line break.
 pub fn write(
     topic: &str,
@@ -80,17 +110,7 @@ pub fn write(
     transaction: Option<&RecordTxn>,
     out: &mut Vec<u8>,
 ) -> serde_json::Result<()> {
-    let header = |(name, value): (_, Option<_>)| Header { name: Payload::of(name), value: value.map(Payload::of) };
-    let record = JsonRecord {
-        topic,
-        partition,
-        offset: record.offset,
-        timestamp_unix_ms: record.timestamp,
-        key: record.key.map(Payload::of),
-        value: record.value.map(Payload::of),
-        headers: record.headers().map(header).collect(),
-    };
-    serde_json::to_writer(&mut *out, &record)?;
+    serde_json::to_writer(&mut *out, &JsonRecord::of(topic, partition, record))?;
     // The object is opened again, because a decoded value is JSON already.
     out.pop();
     for (name, framed) in [("key_schema", key), ("value_schema", value)] {

@@ -15,6 +15,7 @@ mod limits;
 mod node;
 pub mod panics;
 mod protobuf;
+mod record_id;
 mod registry;
 mod schema;
 mod search;
@@ -27,6 +28,7 @@ use std::time::Duration;
 
 pub use encode::SchemaEncoder;
 pub use field_path::FieldPath;
+pub use record_id::IdSource;
 pub use registry::RegistryClient;
 use registry::{Failure, Found};
 use schema::{Parts, Purpose, Schema, SchemaSource};
@@ -100,6 +102,10 @@ impl SchemaFramed {
             ValueMeaning::Unknown | ValueMeaning::Undecoded(_) | ValueMeaning::Unanswered(_) => None,
         }
     }
+
+    fn is_protobuf(&self) -> bool {
+        matches!(self.meaning, ValueMeaning::Decoded { format: "Protobuf", .. })
+    }
 }
 
 /// A record with what its key and value mean.
@@ -146,7 +152,7 @@ pub fn decode_with(kind: &str, text: &str, references: &[(&str, &str)], body: &[
     parsed.map_or_else(ValueMeaning::Undecoded, |schema| meaning(&schema, false, body))
 }
 
-/// Decodes the records of one page or one command. It blocks, so it must not run on a thread of the runtime.
+/// Decodes the records of one page or one command.
 pub struct SchemaDecoder {
     registry: Option<(Arc<RegistryClient>, Handle)>,
     /// How much longer it may wait for the registry, in all.
@@ -169,33 +175,53 @@ impl SchemaDecoder {
         self.waited
     }
 
+    /// It blocks, so it must not run on a thread of the runtime.
     pub fn show<'a>(&mut self, topic: &str, record: &'a StoredRecord<'a>) -> ShownRecord<'a> {
         let key = record.key.and_then(|bytes| self.decode(topic, RecordPart::Key, bytes));
         let value = record.value.and_then(|bytes| self.decode(topic, RecordPart::Value, bytes));
         ShownRecord { record, key, value }
     }
 
+    /// Decodes a key or a value, and waits for the registry without blocking.
+    pub async fn decode_part(&mut self, topic: &str, part: RecordPart, bytes: &[u8]) -> Option<SchemaFramed> {
+        let (schema_id, body) = unframe(bytes)?;
+        if self.lacks(topic, part, schema_id) {
+            Box::pin(self.load(topic, part, schema_id)).await;
+        }
+        Some(self.decode_body(part, schema_id, body))
+    }
+
     fn decode(&mut self, topic: &str, part: RecordPart, bytes: &[u8]) -> Option<SchemaFramed> {
         let (schema_id, body) = unframe(bytes)?;
-        let Some((registry, runtime)) = &self.registry else {
-            return Some(SchemaFramed { schema_id, meaning: ValueMeaning::Unknown });
-        };
-        if self.topic != topic || self.schemas.len() >= KEPT_SCHEMAS && !self.schemas.contains_key(&(schema_id, part)) {
+        if let Some((_, runtime)) = self.registry.as_ref().filter(|_| self.lacks(topic, part, schema_id)) {
+            runtime.clone().block_on(self.load(topic, part, schema_id));
+        }
+        Some(self.decode_body(part, schema_id, body))
+    }
+
+    fn lacks(&self, topic: &str, part: RecordPart, schema_id: i32) -> bool {
+        self.registry.is_some() && (self.topic != topic || !self.schemas.contains_key(&(schema_id, part)))
+    }
+
+    async fn load(&mut self, topic: &str, part: RecordPart, schema_id: i32) {
+        let Some((registry, _)) = &self.registry else { return };
+        if self.topic != topic || self.schemas.len() >= KEPT_SCHEMAS {
             topic.clone_into(&mut self.topic);
             self.schemas.clear();
         }
-        let schema = self.schemas.entry((schema_id, part)).or_insert_with(|| {
-            let began = Instant::now();
-            let key = (schema_id, part.subject(topic));
-            let found = runtime.block_on(registry.schema(&key, self.patience.saturating_sub(self.waited)));
-            self.waited += began.elapsed();
-            found
-        });
-        let meaning = match schema {
-            Ok(loaded) => meaning(&loaded.schema, loaded.is_encrypted, body),
-            Err(Failure::OfSchema(why)) => ValueMeaning::Undecoded(why.clone()),
-            Err(Failure::Away(why) | Failure::Unanswered(why)) => ValueMeaning::Unanswered(why.clone()),
+        let began = Instant::now();
+        let found = registry.schema(&(schema_id, part.subject(topic)), self.patience.saturating_sub(self.waited)).await;
+        self.waited += began.elapsed();
+        self.schemas.insert((schema_id, part), found);
+    }
+
+    fn decode_body(&self, part: RecordPart, schema_id: i32, body: &[u8]) -> SchemaFramed {
+        let meaning = match self.schemas.get(&(schema_id, part)) {
+            None => ValueMeaning::Unknown,
+            Some(Ok(loaded)) => meaning(&loaded.schema, loaded.is_encrypted, body),
+            Some(Err(Failure::OfSchema(why))) => ValueMeaning::Undecoded(why.clone()),
+            Some(Err(Failure::Away(why) | Failure::Unanswered(why))) => ValueMeaning::Unanswered(why.clone()),
         };
-        Some(SchemaFramed { schema_id, meaning })
+        SchemaFramed { schema_id, meaning }
     }
 }

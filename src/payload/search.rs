@@ -4,12 +4,14 @@
 #[cfg(test)]
 mod tests;
 
+use std::fmt;
 use std::str::FromStr;
 
 use memchr::memmem::Finder;
 
 use super::field_path::{FieldPath, is_json};
 use super::node::{Tokens, content, is_too_deep};
+use super::record_id::java_number;
 use super::text::{Text, escapes};
 use super::{RecordPart, SchemaFramed, ShownRecord, ValueMeaning};
 
@@ -53,6 +55,12 @@ impl FromStr for FieldCondition {
             path.parse()
                 .map_or_else(|why| refused(&format!("{why}: ")), |path| Ok(Self { path, value: value.to_owned() }))
         }
+    }
+}
+
+impl fmt::Display for FieldCondition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.path, self.value)
     }
 }
 
@@ -187,8 +195,7 @@ impl Wanted {
         } else if self.is_verbatim && !self.stands_in(bytes) && !self.may_be_escaped_in(bytes) {
             return miss(shown, RecordPart::Value);
         }
-        let is_protobuf =
-            matches!(value, Some(SchemaFramed { meaning: ValueMeaning::Decoded { format: "Protobuf", .. }, .. }));
+        let is_protobuf = value.as_ref().is_some_and(SchemaFramed::is_protobuf);
         match path.has(bytes, is_protobuf, &mut |tokens| self.is(tokens)) {
             Some(true) => SearchVerdict::Match,
             Some(false) => miss(shown, RecordPart::Value),
@@ -198,12 +205,7 @@ impl Wanted {
 
     fn judge_key(&self, shown @ ShownRecord { record, key, .. }: &ShownRecord<'_>) -> SearchVerdict {
         let Some(stored) = record.key else { return SearchVerdict::Miss };
-        // Java's serializers write an Integer as four bytes, and a Long as eight.
-        let number = match (stored.try_into(), stored.try_into()) {
-            _ if stored.iter().all(u8::is_ascii_graphic) => None,
-            (Ok(integer), _) => Some(i32::from_be_bytes(integer).into()),
-            (_, long) => long.ok().map(i64::from_be_bytes),
-        };
+        let number = java_number(stored).filter(|_| !stored.iter().all(u8::is_ascii_graphic));
         let wanted = self.text.needle();
         if stored == wanted || number.is_some() && number == str::from_utf8(wanted).ok().and_then(|it| it.parse().ok())
         {

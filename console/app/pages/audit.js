@@ -1,48 +1,83 @@
-// A group's audit: whether each range of its input was processed exactly once.
+// A group's audit: a form for the rule, and the ids whose inputs and results do not balance by it.
 import { now, useLongAsk } from '../api.js';
 import { html, useMemo } from '../html.js';
 import { adjust, Link } from '../router.js';
 import { Choice, Failed, Notice, Searching } from '../ui/bits.js';
-import { RunLink } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw } from '../ui/text.js';
-import { span } from '../words.js';
 
 /** @import * as T from '../types.js' */
 
-const AGES = [['3600000', 'Last hour'], ['86400000', 'Last 24 hours'], ['all', 'Whole history']];
+const AGES = [['3600000', 'Last hour'], ['86400000', 'Last 24 hours'], ['all', 'All records']];
+const EXPECTED = [['', 'one result'], ['some', 'one or more'], ['at-most-one', 'at most one']];
+/** Each parameter of a rule that is typed, with its label and its placeholder. */
+const FIELDS = [
+  ['match', 'Match by', 'key, trace, header:NAME or a field'],
+  ['results', 'Result topics', 'the one that it writes'],
+  ['inputs', 'Input topics', 'those that it reads'],
+  ['where', 'Only inputs with', 'FIELD=VALUE'],
+  ['results_where', 'Only results with', 'FIELD=VALUE'],
+  ['within_ms', 'Results may follow by (ms)', '60000 without transactions'],
+];
+const NAMES = [...FIELDS.map(([name]) => name), 'expect'];
 
-/** @type {Record<T.Verdict, '' | 'good' | 'open' | 'bad'>} */
-const KINDS = { once: 'good', waiting: '', before_its_start: '', not_on_record: 'open', unverified: 'open', again: 'bad', skipped: 'bad', no_result: 'bad' };
-const ORDER = ['bad', 'open', 'good', ''];
+/** @param {(name: string) => unknown} valueOf @returns {T.Given} */
+const collect = (valueOf) => Object.fromEntries(NAMES.map((name) => [name, String(valueOf(name) ?? '').trim()]));
 
-/** @type {Record<T.Audit['exit_code'], [kind: string, heading: string]>} */
-const RESULTS = { 0: ['good', 'No input was lost or repeated.'], 1: ['bad', 'Input was lost or repeated.'], 3: ['open', 'Some input cannot be verified.'] };
+/** Returns the parameters of a route's query that state a rule. @param {T.Given} query */
+export const ruleOf = (query) => ({ ...collect((name) => query[name]), where: query.where?.split('\n') });
 
-/** @param {T.AuditRow} row */
-function why({ topic, partition, first_offset: first, verdict, why: text, transaction }) {
-  const isFinding = KINDS[verdict] === 'bad' || verdict === 'unverified';
-  return text !== null && html`<span><${Raw} text=${text} />.${transaction !== null && html` <${Link} to=${['transactions']} query=${{ number: transaction }}>Open the transaction</${Link}>.`}${isFinding && topic !== null && html` <${Link} to=${['trace', `${topic}:${partition}:${first}`]}>Trace offset ${first}</${Link}>.`}</span>`;
+/** Only a rule that holds is green. @param {T.Audit} audit @returns {[kind: string, heading: string]} */
+function headline({ exit_code: code, rule }) {
+  if (code === 1) return ['bad', rule === null ? 'Input was skipped or repeated.' : 'The rule is broken.'];
+  if (rule === null) return ['open', 'No rule has been checked.'];
+  return code === 0 ? ['good', 'The rule holds.'] : ['open', 'The rule cannot be verified.'];
 }
 
-/** @type {T.Column<T.AuditRow>[]} */
-const COLUMNS = [
-  { head: 'Partition', cell: (row) => (row.topic === null ? html`<span class="dim">a topic that you may not see</span>` : html`<span class="place">${row.topic}-${row.partition}</span>`) },
-  { head: 'Offsets', cell: (row) => html`<span class="figure">${row.topic === null ? span(row) : html`<${RunLink} run=${row} />`}</span>` },
-  { head: 'Verdict', cell: (row) => html`<span class=${KINDS[row.verdict] ? `strong ${KINDS[row.verdict]}-text` : 'dim'}>${row.verdict.replaceAll('_', ' ')}</span>` },
-  { head: 'Why', wide: true, cell: why },
-];
+/** @param {T.Query} query what a trace needs to agree with this audit @returns {T.Column<T.Finding>[]} */
+function columns(query) {
+  const links = (/** @type {string[]} */ records) => records.map((record) => html`<${Link} class="place" to=${['trace', record]} query=${query}>${record}</${Link}> `);
+  return [
+    { head: 'Finding', cell: ({ verdict }) => html`<span class="strong ${verdict === 'unverified' ? 'open' : 'bad'}-text">${verdict}</span>` },
+    { head: 'Id', cell: ({ id }) => id !== null && html`<span class="mono"><${Raw} text=${id} cut=${60} /></span>` },
+    { head: 'Inputs', cell: ({ inputs }) => inputs.length > 0 && html`<span>${links(inputs)}</span>` },
+    { head: 'Results', cell: ({ results }) => results.length > 0 && html`<span>${links(results)}</span>` },
+    { head: 'Why', wide: true, cell: ({ why, transaction }) => html`<span><${Raw} text=${why} />.${transaction !== null && html` <${Link} to=${['transactions']} query=${{ number: transaction }}>Open the transaction</${Link}>.`}</span>` },
+  ];
+}
+
+/** @param {{ query: T.Given, again: () => void }} props */
+function RuleForm({ query, again }) {
+  const submit = (/** @type {SubmitEvent} */ event) => {
+    event.preventDefault();
+    const typed = new FormData(/** @type {HTMLFormElement} */ (event.target));
+    const rule = collect((name) => typed.get(name));
+    if (NAMES.every((name) => rule[name] === (query[name] ?? ''))) again(); else adjust(rule);
+  };
+  return html`<form class="rule" aria-label="Rule" onSubmit=${submit}>
+    ${FIELDS.map(([name, label, placeholder]) => html`<label class="field"><span>${label}</span><input name=${name} placeholder=${placeholder} value=${query[name] ?? ''} /></label>`)}
+    <label class="field"><span>Each input has</span><select name="expect">${EXPECTED.map(([value, text]) => html`<option value=${value} selected=${value === (query.expect ?? '')}>${text}</option>`)}</select></label>
+    <button type="submit">Audit</button></form>`;
+}
+
+/** @param {{ suggestion: T.Suggestion }} props */
+function Suggested({ suggestion: { flags, fit } }) {
+  const given = new Map(flags);
+  return html`<div class="bar suggested"><button type="button" onClick=${() => adjust(collect((name) => given.get(name)))}>Check this rule</button>
+    <span class="mono"><${Raw} text=${flags.map(([name, value]) => `--${name} ${value}`).join(' ')} /></span><span class="dim">${fit}</span></div>`;
+}
 
 /** @param {{ id: string, query: T.Given }} props */
-export function Audit({ id, query: { age = '86400000', match = '' } }) {
+export function Audit({ id, query }) {
+  const { age = '86400000' } = query;
   const since = useMemo(() => (age === 'all' ? undefined : now() - Number(age)), [age]);
-  const { answer, problem, progress, again } = useLongAsk(/** @type {const} */ (`/v1/groups/${encodeURIComponent(id)}/audit`), { since_unix_ms: since, match });
-  const [kind, heading] = RESULTS[answer?.exit_code ?? 3];
-  const rows = ORDER.flatMap((wanted) => answer?.ranges.filter((row) => KINDS[row.verdict] === wanted) ?? []);
-  return html`<div class="bar"><${Choice} label="Time" name="age" value=${age} options=${AGES} onChange=${(/** @type {string} */ next) => adjust({ age: next })} />
-      <label class="pair" title="Declares that each input has one result with the same trace id, key or JSON field">Match results by <input class="exact" placeholder="trace, key or field" value=${match} onChange=${(/** @type {T.Typed} */ event) => adjust({ match: event.target.value })} /></label>
-      <button type="button" onClick=${again}>Audit again</button></div>
+  const { answer, problem, progress, again } = useLongAsk(/** @type {const} */ (`/v1/groups/${encodeURIComponent(id)}/audit`), { since_unix_ms: since, ...ruleOf(query) });
+  const rule = collect((name) => query[name]);
+  const [kind, heading] = answer ? headline(answer) : [];
+  return html`<div class="bar"><${Choice} label="Time" name="age" value=${age} options=${AGES} onChange=${(/** @type {string} */ next) => adjust({ age: next })} /></div>
+    <${RuleForm} key=${JSON.stringify(rule)} query=${query} again=${again} />
     <${Failed} problem=${problem} />${!answer && !problem && html`<${Searching} progress=${progress} />`}
-    ${answer && html`<${Notice} kind=${kind}><p><strong>${heading}</strong> <${Raw} text=${[...answer.gaps, ...answer.summary].join(' ').replaceAll('--match', 'matching')} /></p></${Notice}>
-      ${rows.length > 0 && html`<div class="audit"><${Table} stack caption="Audit of ${id}" columns=${COLUMNS} items=${rows} keyOf=${(/** @type {T.AuditRow} */ _, /** @type {number} */ at) => at} /></div>`}`}`;
+    ${answer && html`<${Notice} kind=${kind}><p><strong>${heading}</strong> <${Raw} text=${[...answer.doubts, ...answer.summary].join(' ')} />${answer.rule !== null && html` <span class="mono"><${Raw} text=${answer.rule} /></span>`}</p></${Notice}>
+      ${answer.suggestions.map((suggestion) => html`<${Suggested} suggestion=${suggestion} />`)}
+      ${answer.findings.length > 0 && html`<div class="audit"><${Table} stack caption="Audit of ${id}" columns=${columns(rule.match ? { group: id, ...rule } : {})} items=${answer.findings} keyOf=${(/** @type {T.Finding} */ _, /** @type {number} */ at) => at} /></div>`}`}`;
 }

@@ -6,11 +6,12 @@ import { Failed, Notice, Searching } from '../ui/bits.js';
 import { GroupLink } from '../ui/names.js';
 import { Raw } from '../ui/text.js';
 import { clock, counted, place, sentence } from '../words.js';
+import { ruleOf } from './audit.js';
 
 /** @import * as T from '../types.js' */
 
 /** @type {Record<T.Hop['outcome'], '' | 'good' | 'open' | 'bad'>} */
-const KINDS = { committed: 'good', aborted: '', waiting: 'open', moved_back: 'open', unverified: 'open', no_result: 'bad', skipped: 'bad' };
+const KINDS = { committed: 'good', passed: '', aborted: '', extra: 'bad', waiting: 'open', moved_back: 'open', unverified: 'open', no_result: 'bad', skipped: 'bad' };
 
 /** @param {string} text */
 const said = (text) => sentence(text.charAt(0).toUpperCase() + text.slice(1));
@@ -33,9 +34,9 @@ function Stop({ stop, isAsked }) {
 const Way = ({ title, way }) => html`<section class="way"><h2 class="section">${title}</h2>
   ${way.notes.map((note) => html`<${Notice} kind="open"><p>${note}</p></${Notice}>`)}<${Stop} stop=${way.record} isAsked /></section>`;
 
-/** @param {{ record: string }} props `record`: topic:partition:offset */
-export function Trace({ record }) {
-  const { answer, problem, progress, again } = useLongAsk('/v1/trace', { record });
+/** @param {{ record: string, query: T.Given }} props `record`: topic:partition:offset; `query`: a group with its rule */
+export function Trace({ record, query }) {
+  const { answer, problem, progress, again } = useLongAsk('/v1/trace', { record, group: query.group, ...ruleOf(query) });
   const [topic] = record.split(':');
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['topics', topic]}><${Raw} text=${topic} cut=${60} /></${Link}></nav><h1 class="long">The way of <${Raw} text=${record} cut=${300} /></h1>
       <span class="push"></span><button type="button" onClick=${again}>Trace again</button></header>

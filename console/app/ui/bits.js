@@ -44,9 +44,11 @@ export const Facts = ({ items }) => html`<dl class="facts">${items.filter((each)
 export const Waiting = () => html`<p class="waiting" role="status">Reading…</p>`;
 
 /** @param {{ progress: T.Progress | null }} props */
-export const Searching = ({ progress }) => (progress
-  ? html`<p class="waiting age" role="status"><${Meter} share=${progress.done / progress.total} late=${false} label="Progress" />Read ${count(progress.done)} of ${counted(progress.total, 'entry', 'entries')}</p>`
-  : html`<${Waiting} />`);
+export function Searching({ progress }) {
+  if (!progress) return html`<${Waiting} />`;
+  if ('ms' in progress) return html`<p class="waiting" role="status">Waiting ${Math.ceil(progress.ms / 1000)} s for results that may follow their offsets</p>`;
+  return html`<p class="waiting age" role="status"><${Meter} share=${progress.done / progress.total} late=${false} label="Progress" />Read ${count(progress.done)} of ${counted(progress.total, 'entry', 'entries')}</p>`;
+}
 
 /** @param {{ title: string, alone?: boolean, children: T.Content }} props `alone`: nothing else heads the page */
 export const Empty = ({ title, alone, children }) => html`<div class="empty">${alone ? html`<h1>${title}</h1>` : html`<h2>${title}</h2>`}${children}</div>`;

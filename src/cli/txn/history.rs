@@ -13,12 +13,13 @@ use oncelog_admin_api::client::{AdminEndpoint, AdminRequest, parse_body};
 use oncelog_admin_api::{
     ClientTxnStats, HistoryPage, HistoryScan, HistoryState, HistorySummary, InputDoubt, PastOffsetMove, PastTransaction,
 };
+use oncelog_client::history::HistorySelection;
 use oncelog_clock::Clock;
 use oncelog_config::HostPort;
 use oncelog_engine::history::{
     FenceCause, FencingRecord, HistoryClient, HistoryEntry, OffsetSpan, RecordedAbortCause, RecordedOutcome, TopicSpans,
 };
-use oncelog_lineage::touched::{Selection, Touched};
+use oncelog_lineage::touched::TouchedRecords;
 use oncelog_tools::progress::ProgressLine;
 
 use super::whole::RecordArg;
@@ -117,9 +118,9 @@ struct Search<'a> {
 }
 
 impl History {
-    fn selection(&self, txn: &Txn) -> Selection {
+    fn selection(&self, txn: &Txn) -> HistorySelection {
         let is_committed = self.committed || self.touched().is_some();
-        Selection {
+        HistorySelection {
             id: self.id.clone(),
             prefix: txn.prefix.clone().unwrap_or_default(),
             client: self.client.clone(),
@@ -137,8 +138,8 @@ impl History {
         }
     }
 
-    fn touched(&self) -> Option<Touched> {
-        self.inputs.then_some(Touched::Inputs).or(self.results.then_some(Touched::Results))
+    fn touched(&self) -> Option<TouchedRecords> {
+        self.inputs.then_some(TouchedRecords::Inputs).or(self.results.then_some(TouchedRecords::Results))
     }
 
     /// Returns `None` if the list is wanted. Records come through the Kafka port alone.

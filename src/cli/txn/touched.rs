@@ -3,10 +3,10 @@
 use std::io::{self, BufWriter, StdoutLock, Write};
 use std::ops::ControlFlow;
 
-use oncelog_client::history::WantedOffsets;
+use oncelog_client::history::{HistorySelection, WantedOffsets};
 use oncelog_engine::batch::contents::StoredRecord;
 use oncelog_engine::history::{HistoryEntry, RecordedOutcome};
-use oncelog_lineage::touched::{self, Selection, Taker, Touched};
+use oncelog_lineage::touched::{self, RecordTaker, TouchedRecords};
 use oncelog_payload::ShownRecord;
 use oncelog_payload::json_line::{self, RecordTxn, RecordTxnState};
 
@@ -42,7 +42,7 @@ impl Printer {
     }
 }
 
-impl Taker for Printer {
+impl RecordTaker for Printer {
     fn take(&mut self, entry: &HistoryEntry, range: &WantedOffsets<'_>, record: &StoredRecord<'_>) -> ControlFlow<()> {
         self.written = self.write(entry, range, record);
         if self.written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
@@ -57,11 +57,11 @@ impl Taker for Printer {
 }
 
 /// Fails after the last record if the output is not exactly what was selected, because it may be sent again.
-pub(super) fn print(broker: &BrokerArgs, selection: &Selection, touched: Touched) -> Result<(), String> {
+pub(super) fn print(broker: &BrokerArgs, selection: &HistorySelection, touched: TouchedRecords) -> Result<(), String> {
     let out = BufWriter::new(io::stdout().lock());
     let mut printer = Printer { out, line: Vec::new(), written: Ok(()), records: 0, doubts: 0 };
-    ask(broker, "searching", async |reader, asker| {
-        touched::records(reader, selection, touched, &mut printer, asker).await
+    ask(broker, None, "searching", async |reader, caller| {
+        touched::records(reader, selection, touched, &mut printer, caller).await
     })?;
     match printer.written.and_then(|()| printer.out.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),

@@ -1,5 +1,6 @@
 //! Reads the history of transactions as a Kafka client does: this file its records, and [`spans`] the records that they name.
 
+mod selection;
 mod spans;
 
 use std::collections::VecDeque;
@@ -15,6 +16,7 @@ use oncelog_engine::history::{self, GapReason, HistoryEntry, HistoryRecord};
 
 use super::codes::{OFFSET_OUT_OF_RANGE, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION};
 use super::{ClientError, ClusterClient, Isolation, OffsetSpec, PartitionName, decompress, retrying};
+pub use selection::HistorySelection;
 pub use spans::{OffsetSpanReader, ReadProgress, WantedOffsets};
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);

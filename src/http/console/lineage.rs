@@ -10,62 +10,99 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, Sender};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 use oncelog_client::ClusterClient;
 use oncelog_engine::RecordLocation;
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::history::READER_CLIENT_ID;
-use oncelog_lineage::trace::{self};
-use oncelog_lineage::{Asker, Failure, Question, Reader};
+use oncelog_lineage::audit::{self, AuditQuestion, AuditRule};
+use oncelog_lineage::trace::{self, TraceRule};
+use oncelog_lineage::{LineageCaller, LineageError, LineageLimits, LineageReader};
 
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
-use crate::parameters::NUMBER;
+use crate::parameters::{NUMBER, Parameters};
 use crate::routes::{CONSOLE, HttpRoute, bounded};
 use crate::stream::{Piece, event};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
+/// It includes the wait for a turn, and the minute for which an audit may wait for late results.
+const TIME_LIMIT: Duration = Duration::from_secs(120);
+const MAX_SPILL_BYTES: u64 = 256 << 20;
+const MAX_TOPICS: usize = 64;
 
 pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE.get("/v1/groups/{group}/audit", |console, caller, [group, ..], given| {
-        let job = Job::Audit(Question {
+        let job = Job::Audit {
             group: group.clone(),
-            since_unix_ms: given.take("since_unix_ms", NUMBER)?,
-            until_unix_ms: given.take("until_unix_ms", NUMBER)?,
-            declared: given.take("match", "trace, key, or a field of the JSON values")?,
-        });
+            rule: rule(given)?,
+            times: [given.take("since_unix_ms", NUMBER)?, given.take("until_unix_ms", NUMBER)?],
+        };
         bounded(job.allowed(caller), console.start(job, caller))
     }),
     CONSOLE.get("/v1/trace", |console, caller, _, given| {
         let record = given.take("record", "TOPIC:PARTITION:OFFSET")?;
-        let job =
-            Job::Trace(record.ok_or_else(|| ApiError::invalid("Name a record with record=TOPIC:PARTITION:OFFSET."))?);
+        let record = record.ok_or_else(|| ApiError::invalid("Name a record with record=TOPIC:PARTITION:OFFSET."))?;
+        let job = Job::Trace(record, TraceRule { group: given.take("group", "a group")?, rule: rule(given)? });
         bounded(job.allowed(caller), console.start(job, caller))
     }),
 ];
 
+fn rule(given: &mut Parameters<'_>) -> Result<AuditRule, ApiError> {
+    let mut topics = |name| {
+        let list = given.text(name)?;
+        let all: Vec<String> = list.split(',').map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect();
+        if all.len() > MAX_TOPICS {
+            Err(ApiError::invalid(format!("{name} has more than {MAX_TOPICS} topics.")))
+        } else {
+            Ok(all)
+        }
+    };
+    Ok(AuditRule {
+        inputs: topics("inputs")?,
+        results: topics("results")?,
+        matching: given.take("match", "key, trace, header:NAME or a field, or A=B if the sides differ")?,
+        conditions: given.conditions("where")?,
+        result_conditions: given.conditions("results_where")?,
+        expect: given.take("expect", "one, some or at-most-one")?.unwrap_or_default(),
+        within_ms: given.take::<u32>("within_ms", NUMBER)?.map(u64::from),
+    })
+}
+
 enum Job {
-    Audit(Question),
-    Trace(RecordLocation),
+    Audit { group: String, rule: AuditRule, times: [Option<i64>; 2] },
+    Trace(RecordLocation, TraceRule),
 }
 
 impl Job {
     fn allowed(&self, caller: &Caller) -> Result<(), ApiError> {
-        caller.needs_history()?;
         match self {
-            Self::Audit(question) => caller.needs(Operation::Describe, ResourceType::Group, &question.group),
-            Self::Trace(place) => caller.needs_on_topic(Operation::Read, &place.topic),
+            Self::Audit { group, .. } => caller.needs(Operation::Describe, ResourceType::Group, group),
+            Self::Trace(place, _) => {
+                caller.needs_history().and_then(|()| caller.needs_on_topic(Operation::Read, &place.topic))
+            }
         }
     }
 
-    async fn answer(&self, reader: &mut Reader, asker: &Asker<'_>) -> Result<serde_json::Value, Failure> {
+    async fn answer(
+        &self,
+        reader: &mut LineageReader,
+        caller: &LineageCaller<'_>,
+    ) -> Result<serde_json::Value, LineageError> {
         Ok(match self {
-            Self::Audit(question) => json!(oncelog_lineage::audit(reader, question, asker).await?),
-            Self::Trace(place) => {
-                let back = trace::back(reader, place, asker).await?;
-                json!({ "back": back, "forward": trace::forward(reader, place, asker).await? })
+            Self::Audit { group, rule, times: [since, until] } => {
+                let question = AuditQuestion {
+                    since_unix_ms: *since,
+                    until_unix_ms: *until,
+                    ..AuditQuestion::new(group, rule.clone())
+                };
+                json!(audit::audit(reader, &question, caller).await?)
+            }
+            Self::Trace(place, rule) => {
+                let back = trace::back(reader, place, rule, caller).await?;
+                json!({ "back": back, "forward": trace::forward(reader, place, rule, caller).await? })
             }
         })
     }
@@ -96,9 +133,11 @@ impl Console {
         caller: Caller,
         events: &Sender<Piece>,
     ) -> Result<Vec<u8>, ApiError> {
+        let deadline = Instant::now() + TIME_LIMIT;
+        let lock = if matches!(job, Job::Audit { .. }) { &self.auditing } else { &self.tracing };
         let _turn = tokio::select! {
-            turn = self.relating.lock() => turn,
-            why = self.interruption(events) => return Err(why),
+            turn = lock.lock() => turn,
+            why = self.interruption(events, deadline) => return Err(why),
         };
         let runtime = Handle::current();
         let events = events.clone();
@@ -106,15 +145,16 @@ impl Console {
             runtime.block_on(async {
                 tokio::select! {
                     answer = Box::pin(console.work(&job, &caller, &events)) => answer,
-                    why = console.interruption(&events) => Err(why),
+                    why = console.interruption(&events, deadline) => Err(why),
                 }
             })
         };
         self.blocking(work).await?
     }
 
-    async fn interruption(&self, events: &Sender<Piece>) -> ApiError {
+    async fn interruption(&self, events: &Sender<Piece>, deadline: Instant) -> ApiError {
         tokio::select! {
+            () = sleep_until(deadline) => ApiError::unavailable("This takes more than two minutes. Choose a shorter time, or use the command."),
             () = events.closed() => ApiError::unavailable("The page was left."),
             () = self.broker.reader().stopping() => ApiError::unavailable("The broker is stopping."),
         }
@@ -130,11 +170,20 @@ impl Console {
                 drop(events.try_send(Some(event("progress", "", data.as_bytes()))));
             }
         };
-        let asker = Asker { sees: &|kind, name| caller.may(Operation::Describe, kind, name), progress: &progress };
+        let sees = |kind, name: &str| caller.may(Operation::Describe, kind, name);
+        let waits = |time: Duration| {
+            drop(events.try_send(Some(event("waiting", "", json!({ "ms": time.as_millis() }).to_string().as_bytes()))))
+        };
+        let asker = LineageCaller { sees: &sees, progress: &progress, waits: &waits };
+        // The files must leave the logs their room.
+        let spill_dir = self.ops.config.data_dir.clone();
+        let space = rustix::fs::statvfs(&spill_dir).map_err(ApiError::internal)?;
+        let spill_bytes = MAX_SPILL_BYTES.min(space.f_bavail.saturating_mul(space.f_frsize) / 16);
+        let limits = LineageLimits { memory_bytes: self.scans.max_decompressed_bytes, spill_dir, spill_bytes };
         let (stream, serving) = self.connect_as(caller)?;
         let asking = async {
             let cluster = ClusterClient::over(stream, READER_CLIENT_ID, REQUEST_TIMEOUT).await?;
-            job.answer(&mut Reader::new(cluster, self.scans.max_decompressed_bytes), &asker).await
+            job.answer(&mut LineageReader::new(cluster, self.registry.as_ref(), limits), &asker).await
         };
         let answer = tokio::join!(asking, serving).0.map_err(|failure| ApiError::conflict(failure.to_string()))?;
         job.allowed(&caller.renewed(&self.broker)?)?;

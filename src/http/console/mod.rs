@@ -95,8 +95,9 @@ pub struct Console {
     sent: Mutex<send::Responses>,
     /// Locked during a redrive, so that only one holds records in memory.
     redriving: Mutex<()>,
-    /// Locked during an audit or a trace, for the same reason.
-    relating: Mutex<()>,
+    /// Locked during an audit and during a trace, for the same reason.
+    auditing: Mutex<()>,
+    tracing: Mutex<()>,
 }
 
 /// Returns empty timelines whose limit fits the broker's memory.
@@ -136,7 +137,8 @@ impl Console {
             sending: Mutex::default(),
             sent: Mutex::default(),
             redriving: Mutex::default(),
-            relating: Mutex::default(),
+            auditing: Mutex::default(),
+            tracing: Mutex::default(),
             ops,
             network,
         }

@@ -5,104 +5,128 @@ use std::ops::Range;
 use oncelog_client::history::{HistoryError, HistoryReader};
 use oncelog_engine::RecordLocation;
 use oncelog_engine::access::ResourceType;
-use oncelog_engine::history::{HistoryEntry, HistoryRecord};
+use oncelog_engine::history::{HistoryEntry, HistoryRecord, RecordedOutcome, TopicSpans};
 
-use super::narrow::{Basis, narrow};
-use super::{Hop, Item, LEAD_MS, Outcome, Side, Tree, Way, item_at};
-use crate::reader::Reader;
-use crate::{Asker, Failure};
+use super::narrow::InputMarks;
+use super::{HopOutcome, LEAD_MS, RecordFacts, RecordTrace, TraceHop, TraceRule, TraceSearch, TransactionSide};
+use crate::{LineageCaller, LineageError, LineageReader, counted};
 
-struct Search<'a> {
-    reader: &'a mut Reader,
-    asker: &'a Asker<'a>,
-    tree: Tree,
-}
-
-pub async fn back(reader: &mut Reader, place: &RecordLocation, asker: &Asker<'_>) -> Result<Way, Failure> {
-    let tree = Tree::new(item_at(reader, place).await?);
-    let mut history = match HistoryReader::open(&mut reader.cluster).await {
+pub async fn back(
+    reader: &mut LineageReader,
+    place: &RecordLocation,
+    rule: &TraceRule,
+    caller: &LineageCaller<'_>,
+) -> Result<RecordTrace, LineageError> {
+    let mut search = TraceSearch::new(reader, place, rule, caller).await?;
+    let mut history = match HistoryReader::open(&mut search.reader.cluster).await {
         Err(HistoryError::Absent) => None,
         opened => Some(opened?),
     };
-    let mut search = Search { reader, asker, tree };
     let mut searched = 0;
-    while searched < search.tree.nodes.len() {
-        let level = search.tree.nodes.iter().enumerate().skip(searched).map(|(at, node)| (at, node.item.clone()));
-        let mut sought: Vec<(usize, Item)> = level.filter(|(_, item)| item.writer.is_some()).collect();
-        searched = search.tree.nodes.len();
-        let earliest_ms = sought.iter().filter_map(|(_, item)| item.timestamp_unix_ms).min();
+    while searched < search.nodes.len() {
+        let level: Vec<_> = search.nodes.iter().map(|node| node.record.clone()).enumerate().skip(searched).collect();
+        searched = search.nodes.len();
+        let (mut sought, mut others): (Vec<_>, Vec<_>) =
+            level.into_iter().partition(|(_, record)| record.writer.is_some());
+        let earliest_ms = sought.iter().filter_map(|(_, record)| record.timestamp_unix_ms).min();
         if let Some((history, earliest_ms)) = history.as_mut().zip(earliest_ms) {
             let all = history.numbers();
             let middle =
                 history.number_at(&mut search.reader.cluster, earliest_ms.saturating_sub(LEAD_MS).max(0)).await?;
             for numbers in [middle..all.end, all.start..middle] {
-                search.scan(history, numbers, &mut sought).await?;
+                search.find_writers(history, numbers, &mut sought).await?;
+            }
+        }
+        // Without a transaction on record, only a rule can say whose result a record is.
+        others.extend(sought);
+        for (at, record) in
+            others.iter().filter(|(_, record)| rule.rule.results.iter().any(|name| *name == *record.part.topic))
+        {
+            if let Some(group) = &rule.group
+                && let Some((hop, inputs)) = search.hop_by_rule(group, record, false).await?
+            {
+                search.add(*at, hop, inputs.into_iter().filter(|input| !input.is(record)).collect());
             }
         }
     }
-    for node in search.tree.nodes.iter_mut().filter(|node| node.hops.is_empty()) {
-        let why = match (node.item.timestamp_unix_ms, node.item.writer) {
+    for node in search.nodes.iter_mut().filter(|node| node.hops.is_empty()) {
+        let why = match (node.record.timestamp_unix_ms, node.record.writer) {
             (None, _) => "its writer is not known",
             (_, None) => "it was sent outside a transaction, so its way begins here",
-            (_, Some(_)) => "its transaction is not on record: it is older than the history, or in a gap",
+            (_, Some(_)) => "its transaction is not on record: it is still open, older than the history, or in a gap",
         };
         node.end = Some(why.to_owned());
     }
-    Ok(search.tree.into_way())
+    Ok(search.finish())
 }
 
-impl Search<'_> {
+impl TraceSearch<'_> {
     /// Takes each record whose writer it finds off `sought`.
-    async fn scan(
+    async fn find_writers(
         &mut self,
         history: &mut HistoryReader,
         numbers: Range<i64>,
-        sought: &mut Vec<(usize, Item)>,
-    ) -> Result<(), Failure> {
+        sought: &mut Vec<(usize, RecordFacts)>,
+    ) -> Result<(), LineageError> {
         history.seek(numbers.start);
         while !sought.is_empty()
             && let Some((number, record)) = history.next(&mut self.reader.cluster, numbers.end).await?
         {
-            self.asker.tell(number, &numbers);
+            self.caller.tell(number, &numbers);
             let HistoryRecord::Entry(entry) = record else { continue };
-            let is_written = |(_, item): &mut (usize, Item)| {
-                item.writer == Some(entry.producer()) && item.is_in(&entry.wrote, &entry)
-            };
-            for (at, item) in sought.extract_if(.., is_written) {
-                self.add_hops(at, &item, number, &entry).await?;
+            for (at, result) in sought.extract_if(.., |(_, record)| record.is_written_by(&entry)) {
+                let mut hops = Vec::new();
+                for (group, spans) in entry.read.iter().filter(|_| entry.outcome == RecordedOutcome::Committed) {
+                    hops.push(self.origin(&result, &entry, group, spans).await?);
+                }
+                let (outcome, why) = match entry.outcome {
+                    RecordedOutcome::Committed => (HopOutcome::Committed, "it had no input, so the way begins here"),
+                    RecordedOutcome::Aborted => (HopOutcome::Aborted, "the record is not committed"),
+                };
+                hops.extend(hops.is_empty().then(|| (TraceHop::new(None, outcome, why), Vec::new())));
+                for (hop, inputs) in hops {
+                    self.add(at, hop.in_transaction(number, &entry, self.caller), inputs);
+                }
             }
         }
         Ok(())
     }
 
-    async fn add_hops(&mut self, at: usize, item: &Item, number: i64, entry: &HistoryEntry) -> Result<(), Failure> {
-        if entry.read.is_empty() {
-            let hop = Hop::new(None, Outcome::Committed, "it had no input, so the way begins here");
-            self.tree.add(at, hop.in_transaction(number, entry, self.asker), Vec::new());
-            return Ok(());
+    async fn origin(
+        &mut self,
+        result: &RecordFacts,
+        entry: &HistoryEntry,
+        group: &str,
+        spans: &TopicSpans,
+    ) -> Result<(TraceHop, Vec<RecordFacts>), LineageError> {
+        if !(self.caller.sees)(ResourceType::Group, group) {
+            let why = "its input is that of a group that you may not see";
+            return Ok((TraceHop::new(None, HopOutcome::Unverified, why), Vec::new()));
+        } else if let Some(by_rule) = self.hop_by_rule(group, result, false).await? {
+            return Ok(by_rule);
         }
-        let results = Side::results(self.reader, entry).await?;
-        for (group, spans) in &entry.read {
-            let (hop, picked) = if (self.asker.sees)(ResourceType::Group, group) {
-                let inputs = Side::inputs(self.reader, entry, spans).await?;
-                let (basis, picked) = match narrow(&item.seen, &results, &inputs) {
-                    (Basis::Alone | Basis::Range, all) if all.len() == 1 && inputs.lack.is_none() => {
-                        (Basis::Alone, all)
-                    }
-                    (Basis::Trace | Basis::Key, picked) if picked.is_empty() => (Basis::Range, inputs.items),
-                    (Basis::Alone, all) => (Basis::Range, all),
-                    narrowed => narrowed,
+        let TransactionSide { records, unread } = TransactionSide::inputs(self.reader, entry, spans).await?;
+        let hop = |outcome, why: &str| TraceHop::new(Some(group), outcome, why);
+        Ok(match (InputMarks::of(&records).input_of(result), unread) {
+            (Some((mark, input)), _) => {
+                let others = records.len() as u64 - 1;
+                let left_out = if others > 0 {
+                    format!("; left out: {} of the transaction", counted(others, "other input"))
+                } else {
+                    String::new()
                 };
-                let (outcome, why) = match inputs.lack.filter(|_| basis == Basis::Range) {
-                    Some(lack) => (Outcome::Unverified, format!("records of its input {}", lack.predicate())),
-                    None => (Outcome::Committed, basis.words().to_owned()),
-                };
-                (Hop::new(Some(group), outcome, why), picked)
-            } else {
-                (Hop::new(None, Outcome::Unverified, "its input is that of a group that you may not see"), Vec::new())
-            };
-            self.tree.add(at, hop.in_transaction(number, entry, self.asker), picked);
-        }
-        Ok(())
+                (hop(HopOutcome::Committed, &format!("the input {}{left_out}", mark.words())), vec![input.clone()])
+            }
+            (None, Some(cause)) => {
+                (hop(HopOutcome::Unverified, &format!("records of its input {}", cause.predicate())), records)
+            }
+            (None, None) if records.is_empty() => {
+                (hop(HopOutcome::Committed, "it passed no other record, so the way begins here"), records)
+            }
+            (None, None) => {
+                let why = "no one input has its trace id or key; the same transaction passed these, which may not be its origin";
+                (hop(HopOutcome::Passed, why), records)
+            }
+        })
     }
 }

@@ -5,83 +5,109 @@ use std::collections::VecDeque;
 use oncelog_client::codes::GROUP_AUTHORIZATION_FAILED;
 use oncelog_client::history::{HistoryError, HistoryReader};
 use oncelog_client::{ClientError, PartitionName};
-use oncelog_engine::RecordLocation;
 use oncelog_engine::access::ResourceType;
 use oncelog_engine::history::{
     HistoryEntry, HistoryRecord, OffsetMoveCause, OffsetMoveRecord, OffsetSpan, RecordedOutcome, TopicSpans,
 };
-use oncelog_engine::{Offset, SortedMap};
+use oncelog_engine::{Offset, RecordLocation, SortedMap};
 
-use super::narrow::{Basis, narrow};
-use super::{Hop, Item, LEAD_MS, Outcome, Side, Tree, Way, item_at};
-use crate::reader::Reader;
-use crate::verdicts::Mover;
-use crate::{Asker, Failure};
+use super::narrow::InputMarks;
+use super::{HopOutcome, LEAD_MS, RecordFacts, RecordTrace, TraceHop, TraceRule, TraceSearch, TransactionSide};
+use crate::{LineageCaller, LineageError, LineageReader, counted, mover};
 
 /// Aborts that have sent no offsets are kept for the next commit of their id.
 const KEPT_ABORTS: usize = 256;
 
-type Offsets = SortedMap<String, SortedMap<PartitionName, Offset>>;
-
-struct Search<'a> {
-    reader: &'a mut Reader,
-    asker: &'a Asker<'a>,
-    tree: Tree,
+struct ForwardSearch<'a> {
+    search: TraceSearch<'a>,
+    /// The offsets of each group.
+    offsets: SortedMap<String, SortedMap<PartitionName, Offset>>,
     aborts: VecDeque<(i64, Box<HistoryEntry>)>,
+    /// The nodes before this one have their hops by the rule.
+    ruled: usize,
 }
 
-pub async fn forward(reader: &mut Reader, place: &RecordLocation, asker: &Asker<'_>) -> Result<Way, Failure> {
-    let item = item_at(reader, place).await?;
+pub async fn forward(
+    reader: &mut LineageReader,
+    place: &RecordLocation,
+    rule: &TraceRule,
+    caller: &LineageCaller<'_>,
+) -> Result<RecordTrace, LineageError> {
+    let search = TraceSearch::new(reader, place, rule, caller).await?;
     // The history that is opened afterwards has every move that led to these offsets.
-    let mut offsets = Offsets::new();
-    for group in reader.cluster.groups().await?.into_iter().filter(|group| group.kind != "share") {
+    let mut offsets = SortedMap::new();
+    for group in search.reader.cluster.groups().await?.into_iter().filter(|group| group.kind != "share") {
         // Describe on the cluster lists every group, also those that the user may not describe.
-        if !(asker.sees)(ResourceType::Group, &group.name) {
+        if !(caller.sees)(ResourceType::Group, &group.name) {
             continue;
         }
-        match reader.cluster.all_committed(&group.name).await {
+        match search.reader.cluster.all_committed(&group.name).await {
             Err(failure) if failure.code() == Some(GROUP_AUTHORIZATION_FAILED) => {}
             committed => {
                 offsets.insert(group.name.clone(), committed?);
             }
         }
     }
-    let mut search = Search { reader, asker, tree: Tree::new(item.clone()), aborts: VecDeque::new() };
-    let mut history = match HistoryReader::open(&mut search.reader.cluster).await {
+    let mut forward = ForwardSearch { search, offsets, aborts: VecDeque::new(), ruled: 0 };
+    let mut history = match HistoryReader::open(&mut forward.search.reader.cluster).await {
         Err(HistoryError::Absent) => {
-            search.add_ends(&offsets);
-            return Ok(search.tree.into_way());
+            forward.apply_rule().await?;
+            forward.add_ends();
+            return Ok(forward.search.finish());
         }
         opened => opened?,
     };
-    let lead_ms = item.timestamp_unix_ms.map_or(0, |ms| ms.saturating_sub(LEAD_MS).max(0));
-    let first = history.number_at(&mut search.reader.cluster, lead_ms).await?;
+    let written_ms = forward.search.nodes.first().and_then(|node| node.record.timestamp_unix_ms);
+    let lead_ms = written_ms.map_or(0, |ms| ms.saturating_sub(LEAD_MS).max(0));
+    let first = history.number_at(&mut forward.search.reader.cluster, lead_ms).await?;
     let oldest = history.numbers().start;
-    search.scan(&mut history, first).await?;
-    if !search.add_ends(&offsets) && first > oldest {
-        search.tree = Tree::new(item);
-        search.aborts.clear();
-        search.scan(&mut history, oldest).await?;
-        search.add_ends(&offsets);
+    forward.scan(&mut history, first).await?;
+    if !forward.add_ends() && first > oldest {
+        forward.search.nodes.truncate(1);
+        forward.search.nodes.iter_mut().for_each(|node| node.hops.clear());
+        forward.aborts.clear();
+        forward.ruled = 0;
+        forward.scan(&mut history, oldest).await?;
+        forward.add_ends();
     }
-    match history.check_complete(&mut search.reader.cluster).await {
+    match history.check_complete(&mut forward.search.reader.cluster).await {
         Err(cut @ (HistoryError::Off(_) | HistoryError::Behind(_))) => {
-            search.tree.note(format!("The latest transactions are not known: {cut}."));
+            forward.search.note(format!("The latest transactions are not known: {cut}."));
         }
         checked => checked?,
     }
-    Ok(search.tree.into_way())
+    Ok(forward.search.finish())
 }
 
-impl Search<'_> {
-    async fn scan(&mut self, history: &mut HistoryReader, first: i64) -> Result<(), Failure> {
+impl ForwardSearch<'_> {
+    /// A result can come before its offset, so a rule's hops are added as soon as their record is known.
+    async fn apply_rule(&mut self) -> Result<(), LineageError> {
+        while let Some(record) = self.search.nodes.get(self.ruled).map(|node| node.record.clone()) {
+            for (group, _) in
+                self.offsets.iter().filter(|(_, all)| all.keys().any(|part| part.topic == record.part.topic))
+            {
+                if let Some((hop, results)) = self.search.hop_by_rule(group, &record, true).await? {
+                    self.search.add(
+                        self.ruled,
+                        hop,
+                        results.into_iter().filter(|result| !result.is(&record)).collect(),
+                    );
+                }
+            }
+            self.ruled += 1;
+        }
+        Ok(())
+    }
+
+    async fn scan(&mut self, history: &mut HistoryReader, first: i64) -> Result<(), LineageError> {
         let numbers = first..history.numbers().end;
         history.seek(first);
-        while let Some((number, record)) = history.next(&mut self.reader.cluster, numbers.end).await? {
-            self.asker.tell(number, &numbers);
+        self.apply_rule().await?;
+        while let Some((number, record)) = history.next(&mut self.search.reader.cluster, numbers.end).await? {
+            self.search.caller.tell(number, &numbers);
             match record {
                 HistoryRecord::Entry(entry) if entry.cut => {
-                    self.tree.note(format!("The entry of transaction {number} is cut."))
+                    self.search.note(format!("The entry of transaction {number} is cut."))
                 }
                 HistoryRecord::Entry(entry) if entry.read.is_empty() && entry.outcome == RecordedOutcome::Aborted => {
                     self.aborts.drain(..self.aborts.len().saturating_sub(KEPT_ABORTS));
@@ -89,142 +115,170 @@ impl Search<'_> {
                 }
                 HistoryRecord::Entry(entry) => self.take_entry(number, &entry).await?,
                 HistoryRecord::Moved(moved) => self.take_moved(&moved),
-                HistoryRecord::Gap(gap) => self.tree.note_gap(number, gap),
+                HistoryRecord::Gap(gap) => self.search.note_gap(number, gap),
                 HistoryRecord::Fenced(_) => {}
             }
         }
         Ok(())
     }
 
-    async fn take_entry(&mut self, number: i64, entry: &HistoryEntry) -> Result<(), ClientError> {
-        let sees = self.asker.sees;
-        for (group, spans) in entry.read.iter().filter(|(group, _)| sees(ResourceType::Group, group)) {
-            let read = self.tree.nodes.iter().enumerate().filter(|(_, node)| node.item.is_in(spans, entry));
-            for (at, item) in read.map(|(at, node)| (at, node.item.clone())).collect::<Vec<_>>() {
-                let (hop, results) = self.hop(at, &item, entry, group, spans).await?;
-                self.tree.add(at, hop.in_transaction(number, entry, self.asker), results);
+    async fn take_entry(&mut self, number: i64, entry: &HistoryEntry) -> Result<(), LineageError> {
+        let caller = self.search.caller;
+        let dated = |hop: TraceHop| hop.in_transaction(number, entry, caller);
+        for (group, spans) in entry.read.iter().filter(|(group, _)| (caller.sees)(ResourceType::Group, group)) {
+            let records = self.search.nodes.iter().map(|node| &node.record).enumerate();
+            let read = records.filter(|(_, record)| record.is_in(spans, entry) && !record.is_written_by(entry));
+            for (at, input) in read.map(|(at, record)| (at, record.clone())).collect::<Vec<_>>() {
+                let hops = self.hops(at, &input, entry, group, spans).await?;
+                let mut own = self.search.nodes.get_mut(at).into_iter().flat_map(|node| &mut node.hops);
+                match own.find(|(hop, _)| hop.by_rule && hop.group.as_ref() == Some(group)) {
+                    Some((by_rule, _)) if entry.outcome == RecordedOutcome::Committed => {
+                        *by_rule = dated(by_rule.clone());
+                    }
+                    Some(_) | None => hops.into_iter().for_each(|(hop, to)| self.search.add(at, dated(hop), to)),
+                }
             }
+        }
+        self.apply_rule().await
+    }
+
+    async fn hops(
+        &mut self,
+        at: usize,
+        input: &RecordFacts,
+        entry: &HistoryEntry,
+        group: &str,
+        spans: &TopicSpans,
+    ) -> Result<Vec<(TraceHop, Vec<RecordFacts>)>, ClientError> {
+        let hop = |outcome, why: &str, results| (TraceHop::new(Some(group), outcome, why), results);
+        if entry.outcome == RecordedOutcome::Aborted {
+            return Ok(vec![hop(HopOutcome::Aborted, &aborted_by(entry), Vec::new())]);
+        } else if entry.expired.get(group).is_some_and(|expired| input.is_in(expired, entry)) {
+            return Ok(vec![hop(
+                HopOutcome::Unverified,
+                "it was deleted before this commit, and may not have been read",
+                Vec::new(),
+            )]);
+        }
+        let inputs = TransactionSide::inputs(self.search.reader, entry, spans).await?;
+        let TransactionSide { records: results, unread } = TransactionSide::results(self.search.reader, entry).await?;
+        let marks = InputMarks::of(&inputs.records);
+        let shared =
+            |result: &RecordFacts| marks.input_of(result).filter(|(_, found)| found.is(input)).map(|(mark, _)| mark);
+        let own: Vec<RecordFacts> = results.iter().filter(|result| shared(result).is_some()).cloned().collect();
+        // Among several inputs, one that has results of its own has no claim to the rest.
+        let has_claim = own.is_empty() || inputs.records.len() == 1;
+        let rest: Vec<RecordFacts> =
+            results.iter().filter(|result| has_claim && marks.input_of(result).is_none()).cloned().collect();
+        let others = (results.len() - own.len() - rest.len()) as u64;
+        let mut remark = if others > 0 {
+            format!("; left out: {} of the transaction", counted(others, "other result"))
+        } else {
+            String::new()
+        };
+        remark.extend(unread.map(|cause| format!("; some of its results {}", cause.predicate())));
+        let mut hops = Vec::new();
+        if let Some(mark) = own.iter().filter_map(shared).min() {
+            hops.push(hop(
+                HopOutcome::Committed,
+                &format!("a result {}{}", mark.words(), std::mem::take(&mut remark)),
+                own,
+            ));
+        } else {
+            self.add_abort(at, input, &marks, entry, group).await?;
+        }
+        let outcome = if unread.is_some() { HopOutcome::Unverified } else { HopOutcome::Passed };
+        if !rest.is_empty() {
+            hops.push(hop(
+                outcome,
+                &format!("these were written by the same transaction, and may belong to other input{remark}"),
+                rest,
+            ));
+        } else if hops.is_empty() {
+            hops.push(hop(outcome, &format!("the transaction wrote nothing with its trace id or key{remark}"), rest));
+        }
+        Ok(hops)
+    }
+
+    /// Adds the id's latest abort without offsets, if one of its results has a mark that only this input has.
+    async fn add_abort(
+        &mut self,
+        at: usize,
+        input: &RecordFacts,
+        marks: &InputMarks<'_>,
+        commit: &HistoryEntry,
+        group: &str,
+    ) -> Result<(), ClientError> {
+        let is_candidate =
+            |abort: &HistoryEntry| abort.id == commit.id && Some(abort.ended_unix_ms) >= input.timestamp_unix_ms;
+        let Some((number, abort)) = self.aborts.iter().rfind(|(_, abort)| is_candidate(abort)) else { return Ok(()) };
+        let results = TransactionSide::results(self.search.reader, abort).await?;
+        if let Some((mark, _)) =
+            results.records.iter().filter_map(|result| marks.input_of(result)).find(|(_, found)| found.is(input))
+        {
+            let hop = TraceHop::new(
+                Some(group),
+                HopOutcome::Aborted,
+                format!("an aborted result {}; {}", mark.words(), aborted_by(abort)),
+            );
+            self.search.add(at, hop.in_transaction(*number, abort, self.search.caller), Vec::new());
         }
         Ok(())
     }
 
-    async fn hop(
-        &mut self,
-        at: usize,
-        item: &Item,
-        entry: &HistoryEntry,
-        group: &str,
-        spans: &TopicSpans,
-    ) -> Result<(Hop, Vec<Item>), ClientError> {
-        let ends = |outcome, why: &str| Ok((Hop::new(Some(group), outcome, why), Vec::new()));
-        if entry.outcome == RecordedOutcome::Aborted {
-            return ends(Outcome::Aborted, &aborted_by(entry));
-        } else if entry.expired.get(group).is_some_and(|expired| item.is_in(expired, entry)) {
-            return ends(Outcome::Unverified, "it was deleted before this commit, and may not have been read");
-        }
-        let inputs = Side::inputs(self.reader, entry, spans).await?;
-        let results = Side::results(self.reader, entry).await?;
-        let (basis, picked) = narrow(&item.seen, &inputs, &results);
-        if !picked.is_empty() {
-            let lack = results.lack.map(|lack| format!("; other results {}", lack.predicate())).unwrap_or_default();
-            return Ok((Hop::new(Some(group), Outcome::Committed, format!("{}{lack}", basis.words())), picked));
-        } else if let Some(lack) = results.lack {
-            return ends(
-                Outcome::Unverified,
-                &format!("the transaction committed, but its results {}", lack.predicate()),
-            );
-        }
-        let was_aborted = self.add_aborts(at, item, entry, group).await? || self.has_hop(at, group, Outcome::Aborted);
-        let has_start =
-            item.span_in(spans, entry.topic_ids.get(&item.source.topic)).is_some_and(|it| it.first.is_some());
-        match basis {
-            _ if !has_start && !was_aborted => ends(
-                Outcome::Unverified,
-                "it has no result in the group's first commit, and may lie before the group's start",
-            ),
-            Basis::Trace => ends(Outcome::NoResult, "the offset was committed, and no result has its trace id"),
-            Basis::Key => ends(Outcome::NoResult, "the offset was committed, and no result has its key"),
-            Basis::Alone | Basis::Range => ends(Outcome::NoResult, "the offset was committed, and nothing was written"),
-        }
-    }
-
-    /// Adds the id's latest abort without offsets if that had a result of the record, and returns whether it had.
-    async fn add_aborts(
-        &mut self,
-        at: usize,
-        item: &Item,
-        commit: &HistoryEntry,
-        group: &str,
-    ) -> Result<bool, ClientError> {
-        let Some((number, abort)) = self.aborts.iter().rfind(|(_, abort)| abort.id == commit.id) else {
-            return Ok(false);
-        };
-        let results = Side::results(self.reader, abort).await?;
-        let (basis, _) = narrow(&item.seen, &Side::default(), &results);
-        let is_named = matches!(basis, Basis::Trace | Basis::Key);
-        if is_named {
-            let hop = Hop::new(Some(group), Outcome::Aborted, aborted_by(abort));
-            self.tree.add(at, hop.in_transaction(*number, abort, self.asker), Vec::new());
-        }
-        Ok(is_named)
-    }
-
-    fn has_hop(&self, at: usize, group: &str, outcome: Outcome) -> bool {
-        let mut hops = self.tree.nodes.get(at).into_iter().flat_map(|node| &node.hops);
-        hops.any(|(hop, _)| hop.group.as_deref() == Some(group) && hop.outcome == outcome)
-    }
-
     fn take_moved(&mut self, moved: &OffsetMoveRecord) {
-        if moved.moved == OffsetMoveCause::Start || !(self.asker.sees)(ResourceType::Group, &moved.group) {
+        if moved.moved == OffsetMoveCause::Start || !(self.search.caller.sees)(ResourceType::Group, &moved.group) {
             return;
         }
         let mut hops = Vec::new();
-        for (at, node) in self.tree.nodes.iter().enumerate() {
-            let span = node.item.span_in(&moved.offsets, moved.topic_ids.get(&node.item.source.topic));
+        for (at, record) in self.search.nodes.iter().map(|node| &node.record).enumerate() {
+            let span = record.span_in(&moved.offsets, moved.topic_ids.get(&*record.part.topic));
             let Some(OffsetSpan { first, end: Some(end), .. }) = span else { continue };
-            let offset = node.item.seen.offset;
-            let (outcome, words) = match (first.is_some_and(|first| first > offset), end > offset) {
-                (false, true) if moved.moved == OffsetMoveCause::Commit => (Outcome::Unverified, "passed by"),
-                (false, true) => (Outcome::Skipped, "passed by"),
-                (true, false) => (Outcome::MovedBack, "to be read again after"),
+            let (outcome, words) = match (first.is_some_and(|first| first > record.offset), end > record.offset) {
+                (false, true) if moved.moved == OffsetMoveCause::Commit => (HopOutcome::Unverified, "passed by"),
+                (false, true) => (HopOutcome::Skipped, "passed by"),
+                (true, false) => (HopOutcome::MovedBack, "to be read again after"),
                 (true, true) | (false, false) => continue,
             };
-            hops.push((at, Hop::new(Some(&moved.group), outcome, format!("{words} {}", Mover::of(moved)))));
+            hops.push((at, TraceHop::new(Some(&moved.group), outcome, format!("{words} {}", mover(moved)))));
         }
         for (at, hop) in hops {
-            self.tree.add(at, Hop { at_unix_ms: Some(moved.at_unix_ms), ..hop }, Vec::new());
+            self.search.add(at, TraceHop { at_unix_ms: Some(moved.at_unix_ms), ..hop }, Vec::new());
         }
     }
 
     /// Adds the groups that have not reached a record, or have passed it off the record. Returns false if one has so passed
     /// the first.
-    fn add_ends(&mut self, offsets: &Offsets) -> bool {
+    fn add_ends(&mut self) -> bool {
         let mut hops = Vec::new();
-        for (at, node) in self.tree.nodes.iter().enumerate() {
-            let part = PartitionName::new(&node.item.source.topic, node.item.source.partition);
-            for (group, all) in offsets.iter().filter(|(_, all)| all.keys().any(|other| other.topic == part.topic)) {
-                let own = node.hops.iter().filter(|(hop, _)| hop.group.as_ref() == Some(group));
-                let last = own.map(|(hop, _)| hop.outcome).rfind(|outcome| *outcome != Outcome::Aborted);
-                let (outcome, why) = match all.get(&part) {
-                    _ if last.is_some_and(|last| last != Outcome::MovedBack) => continue,
-                    Some(next) if *next > node.item.seen.offset => (
-                        Outcome::Unverified,
-                        "the group has passed it, but in no transaction that the history has".to_owned(),
-                    ),
-                    _ if node.item.timestamp_unix_ms.is_none() => {
-                        (Outcome::Skipped, "deleted before the group had read it".to_owned())
+        for (at, node) in self.search.nodes.iter().enumerate() {
+            let part = &node.record.part;
+            for (group, all) in self.offsets.iter().filter(|(_, all)| all.keys().any(|other| other.topic == part.topic))
+            {
+                let own = || node.hops.iter().map(|(hop, _)| hop).filter(|hop| hop.group.as_ref() == Some(group));
+                let last = own().map(|hop| hop.outcome).rfind(|outcome| *outcome != HopOutcome::Aborted);
+                let (outcome, why) = match all.get(part) {
+                    _ if own().any(|hop| hop.by_rule) || last.is_some_and(|last| last != HopOutcome::MovedBack) => {
+                        continue;
                     }
-                    Some(next) => (Outcome::Waiting, format!("the group stands at offset {next}")),
-                    None => (Outcome::Waiting, "the group has no offset in this partition".to_owned()),
+                    Some(next) if *next > node.record.offset => (
+                        HopOutcome::Unverified,
+                        "the group has passed it, but no transaction in the history has it as input".to_owned(),
+                    ),
+                    _ if node.record.timestamp_unix_ms.is_none() => {
+                        (HopOutcome::Skipped, "deleted before the group had read it".to_owned())
+                    }
+                    Some(next) => (HopOutcome::Waiting, format!("the group stands at offset {next}")),
+                    None => (HopOutcome::Waiting, "the group has no offset in this partition".to_owned()),
                 };
-                hops.push((at, Hop::new(Some(group), outcome, why)));
+                hops.push((at, TraceHop::new(Some(group), outcome, why)));
             }
         }
-        let is_explained = !hops.iter().any(|(at, hop)| *at == 0 && hop.outcome == Outcome::Unverified);
+        let is_explained = !hops.iter().any(|(at, hop)| *at == 0 && hop.outcome == HopOutcome::Unverified);
         for (at, hop) in hops {
-            self.tree.add(at, hop, Vec::new());
+            self.search.add(at, hop, Vec::new());
         }
-        for node in self.tree.nodes.iter_mut().filter(|node| node.hops.is_empty()) {
+        for node in self.search.nodes.iter_mut().filter(|node| node.hops.is_empty()) {
             node.end = Some("no consumer group has offsets in this topic".to_owned());
         }
         is_explained

@@ -1,11 +1,13 @@
 //! Follows one record through all services: [`forward()`] to what became of it, and [`back()`] to where it came from.
 //!
-//! The history relates ranges. `narrow.rs` picks from a range the records that belong to one record.
+//! A hop states what is so. With a rule, that is what the audit counts for the record's id. Without one, the history relates
+//! ranges, and `narrow.rs` finds the records in them that share a trace id or a key. Only a rule says that a result is missing.
 
 mod back;
 mod forward;
 mod narrow;
 
+use std::hash::{DefaultHasher, Hasher};
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
@@ -13,84 +15,98 @@ use serde::Serialize;
 
 use oncelog_client::history::WantedOffsets;
 use oncelog_client::{ClientError, Isolation, OffsetSpec, PartitionName};
-use oncelog_engine::RecordLocation;
 use oncelog_engine::access::ResourceType;
 use oncelog_engine::batch::BatchHeader;
-use oncelog_engine::batch::contents::StoredRecord;
 use oncelog_engine::history::{GapReason, HistoryEntry, OffsetSpan, TopicSpans};
-use oncelog_engine::{Offset, Producer};
-use oncelog_payload::{RecordSearch, SearchFilter, SearchVerdict, ShownRecord};
+use oncelog_engine::{Offset, Producer, RecordLocation};
+use oncelog_payload::{IdSource, RecordPart, RecordSearch, SchemaFramed, SearchFilter, SearchVerdict, ShownRecord};
 
-use crate::marks::{Lack, Mark, Seen};
-use crate::reader::{Reader, unnamed_results};
-use crate::verdicts::Source;
-use crate::{Asker, Failure};
+use crate::audit::{AuditQuestion, AuditRule, AuditVerdict, audit_record};
+use crate::reader::{LineageReader, PartitionScan, UnreadCause};
+use crate::{LineageCaller, LineageError};
 pub use back::back;
 pub use forward::forward;
 
-/// Topics can form a circle, and a range can have any size, so a way is limited.
+/// Topics can form a circle, and a range can have any size, so a trace is limited.
 const MAX_DEPTH: usize = 16;
 const MAX_RECORDS: usize = 200;
 const RECORDS_PER_HOP: usize = 10;
 const HOPS_PER_RECORD: usize = 32;
 const MAX_NOTES: usize = 10;
 const KEY_BYTES: usize = 100;
+/// The memory of a record on one side of a transaction, with its share of the indexes.
+const RECORD_BYTES: usize = 400;
 /// A search begins this long before a record's timestamp. It starts over at the oldest entry if that was not enough.
 const LEAD_MS: i64 = 60_000;
 
+/// The rule for the hops of one group, or of all.
+#[derive(Debug, Clone, Default)]
+pub struct TraceRule {
+    pub group: Option<String>,
+    pub rule: AuditRule,
+}
+
 #[derive(Debug, Clone, Serialize)]
-pub struct Way {
-    pub record: Stop,
+pub struct RecordTrace {
+    pub record: TracedRecord,
     /// Why hops may be missing.
     pub notes: Vec<String>,
 }
 
-/// A record on the way.
 #[derive(Debug, Clone, Serialize)]
-pub struct Stop {
+pub struct TracedRecord {
     pub topic: String,
     pub partition: i32,
     pub offset: Offset,
     /// Its beginning, if it is text.
     pub key: Option<String>,
     pub timestamp_unix_ms: Option<i64>,
-    pub hops: Vec<Hop>,
+    pub hops: Vec<TraceHop>,
     /// Why it has no hop, or why some are left out.
     pub end: Option<String>,
 }
 
 /// What one group did with a record, or going back, the transaction that wrote it.
-#[derive(Debug, Clone, Serialize)]
-pub struct Hop {
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct TraceHop {
     pub group: Option<String>,
     pub transaction: Option<i64>,
     pub transactional_id: Option<String>,
     pub at_unix_ms: Option<i64>,
-    pub outcome: Outcome,
+    pub outcome: HopOutcome,
     pub why: String,
-    pub records: Vec<Stop>,
+    pub records: Vec<TracedRecord>,
     /// How many more records belong to it.
     pub more: usize,
+    /// Whether it is the verdict of a rule.
+    pub by_rule: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Outcome {
+pub enum HopOutcome {
+    /// Its records share an id, a trace id or a key with the traced one.
     Committed,
+    /// The offset is committed, and nothing shows which records belong together.
+    Passed,
     Aborted,
     NoResult,
+    Extra,
     Waiting,
     Skipped,
     MovedBack,
+    #[default]
     Unverified,
 }
 
-impl Outcome {
+impl HopOutcome {
     pub fn word(self) -> &'static str {
         match self {
             Self::Committed => "committed",
+            Self::Passed => "passed",
             Self::Aborted => "aborted",
             Self::NoResult => "no result",
+            Self::Extra => "extra",
             Self::Waiting => "waiting",
             Self::Skipped => "skipped",
             Self::MovedBack => "moved back",
@@ -99,31 +115,26 @@ impl Outcome {
     }
 }
 
-impl Hop {
-    fn new(group: Option<&str>, outcome: Outcome, why: impl Into<String>) -> Self {
-        Self {
-            group: group.map(str::to_owned),
-            transaction: None,
-            transactional_id: None,
-            at_unix_ms: None,
-            outcome,
-            why: why.into(),
-            records: Vec::new(),
-            more: 0,
-        }
+impl TraceHop {
+    fn new(group: Option<&str>, outcome: HopOutcome, why: impl Into<String>) -> Self {
+        Self { group: group.map(str::to_owned), outcome, why: why.into(), ..Self::default() }
     }
 
-    fn in_transaction(self, number: i64, entry: &HistoryEntry, asker: &Asker<'_>) -> Self {
-        let transactional_id = asker.name(ResourceType::TransactionalId, &entry.id);
+    fn in_transaction(self, number: i64, entry: &HistoryEntry, caller: &LineageCaller<'_>) -> Self {
+        let transactional_id = caller.name(ResourceType::TransactionalId, &entry.id);
         Self { transaction: Some(number), transactional_id, at_unix_ms: Some(entry.ended_unix_ms), ..self }
     }
 }
 
 /// What is kept of a record.
-#[derive(Clone)]
-struct Item {
-    source: Arc<Source>,
-    seen: Seen,
+#[derive(Clone, Default)]
+struct RecordFacts {
+    part: PartitionName,
+    topic_id: Arc<str>,
+    offset: Offset,
+    /// Hashes, so that the memory does not depend on the size of keys.
+    trace: Option<u64>,
+    key_hash: Option<u64>,
     key: Option<String>,
     /// `None` if the record is deleted.
     timestamp_unix_ms: Option<i64>,
@@ -131,63 +142,86 @@ struct Item {
     writer: Option<Producer>,
 }
 
-impl Item {
-    fn of(source: &Arc<Source>, header: &BatchHeader, record: &StoredRecord<'_>) -> Self {
-        let text = record.key.and_then(|key| str::from_utf8(key).ok());
+impl RecordFacts {
+    fn of(part: &PartitionName, topic_id: &Arc<str>, header: &BatchHeader, shown: &ShownRecord<'_>) -> Self {
+        let record = shown.record;
+        let hash = |source: IdSource| {
+            let mut hasher = None;
+            source.visit(&ShownRecord { record, key: None, value: None }, &mut |id| {
+                hasher.insert(DefaultHasher::new()).write(id)
+            });
+            hasher.map(|hasher| hasher.finish())
+        };
+        let text =
+            shown.key.as_ref().and_then(SchemaFramed::json).or(record.key.and_then(|key| str::from_utf8(key).ok()));
         Self {
-            source: Arc::clone(source),
-            seen: Seen::of(record, None),
+            part: part.clone(),
+            topic_id: Arc::clone(topic_id),
+            offset: record.offset,
+            trace: hash(IdSource::Trace),
+            key_hash: hash(IdSource::Key),
             key: text.and_then(|text| text.get(..text.floor_char_boundary(KEY_BYTES))).map(str::to_owned),
             timestamp_unix_ms: Some(record.timestamp),
             writer: header.producer().filter(|_| header.is_transactional()),
         }
     }
 
+    fn location(&self) -> RecordLocation {
+        RecordLocation { topic: self.part.topic.to_string(), partition: self.part.index, offset: self.offset }
+    }
+
+    fn is(&self, other: &Self) -> bool {
+        (&self.part, self.offset) == (&other.part, other.offset)
+    }
+
     /// Returns the span of its partition. `spans` must be those of a record with these topic ids.
     fn span_in(&self, spans: &TopicSpans, topic_id: Option<&String>) -> Option<OffsetSpan> {
-        let Source { topic, partition, .. } = &*self.source;
-        let spans = spans.get(topic).filter(|_| topic_id == Some(&self.source.topic_id))?;
-        spans.iter().find(|span| span.partition == *partition).copied()
+        let spans = spans.get(&*self.part.topic).filter(|_| topic_id.is_some_and(|id| *id == *self.topic_id))?;
+        spans.iter().find(|span| span.partition == self.part.index).copied()
     }
 
     fn is_in(&self, spans: &TopicSpans, entry: &HistoryEntry) -> bool {
-        let span = self.span_in(spans, entry.topic_ids.get(&self.source.topic));
-        span.is_some_and(|span| span.may_hold(self.source.partition, self.seen.offset))
+        let span = self.span_in(spans, entry.topic_ids.get(&*self.part.topic));
+        span.is_some_and(|span| span.may_hold(self.part.index, self.offset))
+    }
+
+    fn is_written_by(&self, entry: &HistoryEntry) -> bool {
+        self.writer == Some(entry.producer()) && self.is_in(&entry.wrote, entry)
     }
 }
 
 /// The input or the results of a transaction.
 #[derive(Default)]
-struct Side {
-    items: Vec<Item>,
-    lack: Option<Lack>,
+struct TransactionSide {
+    records: Vec<RecordFacts>,
+    unread: Option<UnreadCause>,
 }
 
-impl Side {
-    async fn add(&mut self, reader: &mut Reader, wanted: &WantedOffsets<'_>) -> Result<(), ClientError> {
-        let (topic, topic_id) = (wanted.topic.to_owned(), wanted.topic_id.to_owned());
-        let source = Arc::new(Source { topic, topic_id, partition: wanted.partition });
-        let most = reader.max_records / 2;
-        let missing = reader
-            .read(wanted, std::iter::empty(), &mut |header, record| {
-                self.items.push(Item::of(&source, header, record));
-                if self.items.len() < most { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+impl TransactionSide {
+    async fn add(&mut self, reader: &mut LineageReader, wanted: &WantedOffsets<'_>) -> Result<(), ClientError> {
+        let (part, topic_id) = (PartitionName::new(wanted.topic, wanted.partition), wanted.topic_id.into());
+        let most = reader.limits.memory_bytes / 4 / RECORD_BYTES;
+        let unread = reader
+            .read_span(wanted, std::iter::empty(), &mut |header, record| {
+                let shown = ShownRecord { record, key: None, value: None };
+                self.records.push(RecordFacts::of(&part, &topic_id, header, &shown));
+                if self.records.len() < most { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             })
             .await?;
-        self.lack = self.lack.or(missing.map(|(_, lack)| lack));
+        self.unread = self.unread.or(unread);
         Ok(())
     }
 
-    async fn results(reader: &mut Reader, entry: &HistoryEntry) -> Result<Self, ClientError> {
-        let mut side = Self { items: Vec::new(), lack: unnamed_results(entry) };
+    async fn results(reader: &mut LineageReader, entry: &HistoryEntry) -> Result<Self, ClientError> {
+        let mut side = Self { records: Vec::new(), unread: UnreadCause::of_results(entry) };
         for wanted in WantedOffsets::written(entry) {
             side.add(reader, &wanted).await?;
         }
         Ok(side)
     }
 
-    /// Of a range without a start, it takes the last offsets.
-    async fn inputs(reader: &mut Reader, entry: &HistoryEntry, spans: &TopicSpans) -> Result<Self, ClientError> {
+    /// Of a range without a start, it takes the last offsets. A relay's own progress record is no input.
+    async fn inputs(reader: &mut LineageReader, entry: &HistoryEntry, spans: &TopicSpans) -> Result<Self, ClientError> {
         const LAST_OFFSETS: i64 = 10_000;
         let mut side = Self::default();
         for (topic, spans) in spans {
@@ -199,33 +233,43 @@ impl Side {
                     .await?;
             }
         }
+        side.records.retain(|input| !input.is_written_by(entry));
         Ok(side)
     }
 }
 
-struct Node {
-    item: Item,
+#[derive(Default)]
+struct TraceNode {
+    record: RecordFacts,
     depth: usize,
     /// Each with the indexes of its records.
-    hops: Vec<(Hop, Range<usize>)>,
+    hops: Vec<(TraceHop, Range<usize>)>,
     end: Option<String>,
 }
 
-/// The way while it is found. The first node is the record that was asked for.
-struct Tree {
-    nodes: Vec<Node>,
+/// A trace while it is found. The first node is the record that was asked for.
+struct TraceSearch<'a> {
+    reader: &'a mut LineageReader,
+    caller: &'a LineageCaller<'a>,
+    rule: &'a TraceRule,
+    nodes: Vec<TraceNode>,
     notes: Vec<String>,
 }
 
-impl Tree {
-    fn new(item: Item) -> Self {
-        let notes =
-            item.timestamp_unix_ms.is_none().then(|| "The record itself is deleted or compacted away.".to_owned());
-        Self { nodes: vec![Node { item, depth: 0, hops: Vec::new(), end: None }], notes: Vec::from_iter(notes) }
+impl<'a> TraceSearch<'a> {
+    async fn new(
+        reader: &'a mut LineageReader,
+        place: &RecordLocation,
+        rule: &'a TraceRule,
+        caller: &'a LineageCaller<'a>,
+    ) -> Result<Self, LineageError> {
+        let (record, note) = record_at(reader, place).await?;
+        let nodes = vec![TraceNode { record, ..TraceNode::default() }];
+        Ok(Self { reader, caller, rule, nodes, notes: Vec::from_iter(note.map(str::to_owned)) })
     }
 
     fn note(&mut self, sentence: String) {
-        if self.notes.len() < MAX_NOTES {
+        if self.notes.len() < MAX_NOTES && !self.notes.contains(&sentence) {
             self.notes.push(sentence);
         }
     }
@@ -234,115 +278,176 @@ impl Tree {
         self.note(format!("Transactions may be missing at number {number}, because {}.", gap.explanation()));
     }
 
-    fn add(&mut self, at: usize, mut hop: Hop, items: Vec<Item>) {
+    fn add(&mut self, at: usize, mut hop: TraceHop, records: Vec<RecordFacts>) {
         let first = self.nodes.len();
         let Some(node) = self.nodes.get_mut(at) else { return };
         // A record that keeps failing has many aborts, and what came after them matters more.
         if node.hops.len() >= HOPS_PER_RECORD {
             node.end = Some("some of its hops are left out".to_owned());
-            let Some(abort) = node.hops.iter().rposition(|(hop, _)| hop.outcome == Outcome::Aborted) else { return };
+            let Some(abort) = node.hops.iter().rposition(|(hop, _)| hop.outcome == HopOutcome::Aborted) else { return };
             node.hops.remove(abort);
         }
         let depth = node.depth + 1;
         let room = if depth > MAX_DEPTH { 0 } else { RECORDS_PER_HOP.min(MAX_RECORDS.saturating_sub(first)) };
-        let count = items.len().min(room);
-        hop.more = items.len() - count;
+        let count = records.len().min(room);
+        hop.more = records.len() - count;
         node.hops.push((hop, first..first + count));
-        self.nodes.extend(items.into_iter().take(count).map(|item| Node { item, depth, hops: Vec::new(), end: None }));
+        self.nodes.extend(records.into_iter().take(count).map(|record| TraceNode {
+            record,
+            depth,
+            ..Default::default()
+        }));
     }
 
-    fn into_way(self) -> Way {
-        Way { record: self.stop(0), notes: self.notes }
+    /// Returns what the group's audit says of the record, with the records of the other side, if a rule applies.
+    async fn hop_by_rule(
+        &mut self,
+        group: &str,
+        record: &RecordFacts,
+        is_forward: bool,
+    ) -> Result<Option<(TraceHop, Vec<RecordFacts>)>, LineageError> {
+        let TraceRule { group: named, rule } = self.rule;
+        let Some(matching) = rule.matching.as_ref().filter(|_| named.as_ref().is_none_or(|named| named == group))
+        else {
+            return Ok(None);
+        };
+        let since_unix_ms = record.timestamp_unix_ms.map(|ms| ms.saturating_sub(LEAD_MS));
+        let question = AuditQuestion { since_unix_ms, ..AuditQuestion::new(group, rule.clone()) };
+        let audited = match Box::pin(audit_record(self.reader, &question, self.caller, &record.location())).await {
+            Ok(Some(audited)) => audited,
+            Ok(None) => return Ok(None),
+            Err(LineageError::Unanswerable(why)) => {
+                self.note(format!("The rule does not apply to {group}, because {why}."));
+                return Ok(None);
+            }
+            Err(failure) => return Err(failure),
+        };
+        let is_unique = audited.inputs.len() <= 1;
+        let outcome = match audited.verdict {
+            Some(AuditVerdict::Missing) if is_unique => HopOutcome::NoResult,
+            Some(AuditVerdict::Extra) if is_unique => HopOutcome::Extra,
+            Some(_) => HopOutcome::Unverified,
+            None if is_unique && !audited.results.is_empty() => HopOutcome::Committed,
+            None if audited.is_passed => HopOutcome::Passed,
+            None => HopOutcome::Waiting,
+        };
+        let caveat = if is_unique { "" } else { "; the id repeats, so it is not known which belong together" };
+        let hop = TraceHop::new(Some(group), outcome, format!("its id by `{matching}` has {}{caveat}", audited.why));
+        let mut records = Vec::new();
+        for place in if is_forward { &audited.results } else { &audited.inputs }.iter().filter(|_| is_unique) {
+            records.push(record_at(self.reader, place).await?.0);
+        }
+        Ok(Some((TraceHop { by_rule: true, ..hop }, records)))
+    }
+
+    fn finish(self) -> RecordTrace {
+        RecordTrace { record: self.traced(0), notes: self.notes }
     }
 
     #[expect(clippy::indexing_slicing, reason = "no node is ever removed")]
-    fn stop(&self, at: usize) -> Stop {
-        let Node { item, hops, end, .. } = &self.nodes[at];
-        let complete = |(hop, records): &(Hop, Range<usize>)| Hop {
-            records: records.clone().map(|at| self.stop(at)).collect(),
+    fn traced(&self, at: usize) -> TracedRecord {
+        let TraceNode { record, hops, end, .. } = &self.nodes[at];
+        let complete = |(hop, records): &(TraceHop, Range<usize>)| TraceHop {
+            records: records.clone().map(|at| self.traced(at)).collect(),
             ..hop.clone()
         };
-        Stop {
-            topic: item.source.topic.clone(),
-            partition: item.source.partition,
-            offset: item.seen.offset,
-            key: item.key.clone(),
-            timestamp_unix_ms: item.timestamp_unix_ms,
-            hops: hops.iter().map(complete).collect(),
-            end: end.clone(),
-        }
+        let mut hops: Vec<TraceHop> = hops.iter().map(complete).collect();
+        // A rule's verdict is found first, and comes after the events that led to it.
+        hops.sort_by_key(|hop| hop.by_rule);
+        let RecordLocation { topic, partition, offset } = record.location();
+        let (key, timestamp_unix_ms, end) = (record.key.clone(), record.timestamp_unix_ms, end.clone());
+        TracedRecord { topic, partition, offset, key, timestamp_unix_ms, hops, end }
     }
 }
 
-async fn partitions(reader: &mut Reader, topic: &str) -> Result<(String, Vec<PartitionName>), Failure> {
-    let id = reader.topic_id(topic).await?;
-    let id = id.ok_or_else(|| Failure::Unknown(format!("there is no topic {topic:?} that you may see")))?;
-    Ok((id, reader.cluster.topic(topic).await?.parts().collect()))
+async fn partitions(reader: &mut LineageReader, topic: &str) -> Result<(String, Vec<PartitionName>), LineageError> {
+    let found = reader.topic(topic).await?;
+    found.map_err(|_| LineageError::Unanswerable(format!("there is no topic {topic:?} that you may see")))
 }
 
-async fn item_at(
-    reader: &mut Reader,
+/// Returns the record, and what is to be said about it.
+async fn record_at(
+    reader: &mut LineageReader,
     place @ RecordLocation { topic, partition, offset }: &RecordLocation,
-) -> Result<Item, Failure> {
-    let unknown = |why: &str| Failure::Unknown(format!("{place} {why}"));
+) -> Result<(RecordFacts, Option<&'static str>), LineageError> {
+    let unknown = |why: &str| Err(LineageError::Unanswerable(format!("{place} {why}")));
     let (topic_id, parts) = partitions(reader, topic).await?;
-    let is_known = parts.iter().any(|part| part.index == *partition);
-    let log = if is_known { reader.log(topic, &topic_id, *partition).await? } else { None };
-    if log.is_none_or(|log| !(0..log.end).contains(offset)) {
-        return Err(unknown("does not exist"));
+    let Some(part) = parts.iter().find(|part| part.index == *partition) else { return unknown("does not exist") };
+    if *offset >= reader.cluster.offset(part, Isolation::ReadUncommitted, OffsetSpec::End).await? {
+        return unknown("does not exist, or its topic hides it");
     }
-    let mut side = Side::default();
-    let offsets = *offset..offset + 1;
-    side.add(reader, &WantedOffsets { topic, topic_id: &topic_id, partition: *partition, offsets, writer: None })
-        .await?;
-    match (side.items.pop(), side.lack) {
-        (Some(item), _) => Ok(item),
-        (None, Some(Lack::Deleted | Lack::Compacted)) => Ok(Item {
-            source: Arc::new(Source { topic: topic.clone(), topic_id, partition: *partition }),
-            seen: Seen { offset: *offset, trace: None, key: None, content: Mark::of(offset) },
-            key: None,
-            timestamp_unix_ms: None,
-            writer: None,
-        }),
-        (None, Some(lack)) => Err(unknown(&format!("is among records that {}", lack.predicate()))),
-        (None, None) => Err(unknown("is a marker or an aborted record, which no service reads")),
+    let is_stable = *offset < reader.cluster.offset(part, Isolation::ReadCommitted, OffsetSpec::End).await?;
+    let unused = reader.cluster.unused_offsets(std::slice::from_ref(part)).await?.remove(part).unwrap_or_default();
+    let mut scan = PartitionScan::new(part, *offset..offset + 1, &[RecordPart::Key]);
+    scan.isolation = if is_stable { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
+    scan.unused = Some(&unused);
+    let topic_id = topic_id.into();
+    let mut found = None;
+    let mut visit = |header: &BatchHeader, shown: &ShownRecord<'_>| {
+        found = Some(RecordFacts::of(part, &topic_id, header, shown));
+        ControlFlow::Continue(())
+    };
+    let unread = reader.scan(&mut scan, &mut visit).await?;
+    match (found, unread) {
+        (Some(record), _) => {
+            Ok((record, (!is_stable).then_some("An open transaction holds this record back from read_committed.")))
+        }
+        (None, Some(cause)) => unknown(&format!("is among records that {}", cause.predicate())),
+        (None, None) if scan.hole_end.is_some() => {
+            let gone = RecordFacts { part: part.clone(), topic_id, offset: *offset, ..RecordFacts::default() };
+            Ok((gone, Some("The record itself is deleted or compacted away.")))
+        }
+        (None, None) => unknown("is a marker, or an aborted record, which only read_uncommitted gets"),
     }
 }
 
-/// Returns the latest committed records with this key, the oldest first, and how many there are in all.
+/// Returns the latest records with this key that are not known to be aborted, the oldest first, and how many there are in all.
 pub async fn find(
-    reader: &mut Reader,
+    reader: &mut LineageReader,
     topic: &str,
     key: &str,
-    asker: &Asker<'_>,
-) -> Result<(Vec<RecordLocation>, u64), Failure> {
-    let (topic_id, parts) = partitions(reader, topic).await?;
+    caller: &LineageCaller<'_>,
+) -> Result<(Vec<RecordLocation>, u64), LineageError> {
+    let (_, parts) = partitions(reader, topic).await?;
     let starts = reader.cluster.offsets(&parts, Isolation::ReadCommitted, OffsetSpec::Start).await?;
-    let ends = reader.cluster.offsets(&parts, Isolation::ReadCommitted, OffsetSpec::End).await?;
-    let logs: Vec<_> = starts.iter().filter_map(|(part, start)| Some((part.index, *start..*ends.get(part)?))).collect();
-    let all = 0..logs.iter().map(|(_, log)| log.end - log.start).sum();
+    let stable = reader.cluster.offsets(&parts, Isolation::ReadCommitted, OffsetSpec::End).await?;
+    let ends = reader.cluster.offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::End).await?;
+    let mut ranges = Vec::new();
+    for (part, start) in &starts {
+        let (stable, end) = (stable.get(part).map_or(*start, |end| *end.max(start)), ends.get(part).unwrap_or(start));
+        ranges.extend([
+            (part, *start..stable, Isolation::ReadCommitted),
+            (part, stable..*end, Isolation::ReadUncommitted),
+        ]);
+    }
+    let all = 0..ranges.iter().map(|(_, offsets, _)| offsets.end - offsets.start).sum();
     let mut search = RecordSearch::new(&SearchFilter { key: Some(key.to_owned()), ..SearchFilter::default() });
     let mut latest = Vec::new();
-    let mut count = 0;
-    let mut done = 0;
-    for (partition, offsets) in logs {
-        let wanted = WantedOffsets { topic, topic_id: &topic_id, partition, offsets: offsets.clone(), writer: None };
-        let missing = reader
-            .read(&wanted, std::iter::empty(), &mut |_, record| {
-                if search.judge(&ShownRecord { record, key: None, value: None }) == SearchVerdict::Match {
+    let (mut count, mut done, mut obstacle) = (0, 0, None);
+    for (part, offsets, isolation) in ranges {
+        let mut visit = |_: &BatchHeader, shown: &ShownRecord<'_>| {
+            match search.judge(shown) {
+                SearchVerdict::Match => {
                     count += 1;
-                    latest.push((record.timestamp, partition, record.offset));
+                    latest.push((shown.record.timestamp, part.index, shown.record.offset));
                     latest.sort_unstable();
                     latest.drain(..latest.len().saturating_sub(RECORDS_PER_HOP));
                 }
-                asker.tell(done + record.offset - offsets.start, &all);
-                ControlFlow::Continue(())
-            })
-            .await?;
-        if let Some((_, lack)) = missing.filter(|(_, lack)| !matches!(lack, Lack::Deleted | Lack::Compacted)) {
-            return Err(Failure::Unknown(format!("records of {topic}-{partition} {}", lack.predicate())));
+                SearchVerdict::Unsearched(why) => obstacle.get_or_insert((why, 0)).1 += 1,
+                SearchVerdict::Miss => {}
+            }
+            caller.tell(done + shown.record.offset - offsets.start, &all);
+            ControlFlow::Continue(())
+        };
+        let mut scan = PartitionScan::new(part, offsets.clone(), &[RecordPart::Key]);
+        scan.isolation = isolation;
+        if let Some(cause) = reader.scan(&mut scan, &mut visit).await? {
+            return Err(LineageError::Unanswerable(format!("records of {topic}-{} {}", part.index, cause.predicate())));
         }
         done += offsets.end - offsets.start;
+    }
+    if let Some((why, records)) = obstacle.filter(|_| count == 0) {
+        return Err(LineageError::Unanswerable(format!("no record was found, but {}", why.describe(records))));
     }
     let place = |(_, partition, offset)| RecordLocation { topic: topic.to_owned(), partition, offset };
     Ok((latest.into_iter().map(place).collect(), count))

@@ -1,50 +1,53 @@
-//! Picks the records on the other side of a transaction that belong to one record: by trace id, or else by key.
+//! Relates the results of one transaction to its inputs by a trace id or a key that only one of the inputs has.
 
-use oncelog_engine::SortedSet;
+use oncelog_engine::SortedMap;
 
-use super::{Item, Side};
-use crate::marks::{Mark, Seen};
+use super::RecordFacts;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Basis {
+/// What a result has in common with exactly one input, in the order of preference.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum SharedMark {
     Trace,
     Key,
-    /// The record is alone on its side.
-    Alone,
-    Range,
+    Both,
 }
 
-/// Returns no records if marks pair others of the transaction, and nothing with this one.
-pub(super) fn narrow(subject: &Seen, own: &Side, other: &Side) -> (Basis, Vec<Item>) {
-    let marks = |mark: fn(&Seen) -> Option<Mark>| -> SortedSet<Mark> {
-        own.items.iter().filter_map(|item| mark(&item.seen)).collect()
-    };
-    let (traces, keys) = (marks(|seen| seen.trace), marks(|seen| seen.key));
-    let is_traced = |item: &Item| item.seen.trace.is_some_and(|trace| traces.contains(&trace));
-    let has_trace = |item: &Item| subject.trace.is_some() && item.seen.trace == subject.trace;
-    let has_key = |item: &Item| subject.key.is_some() && item.seen.key == subject.key && !is_traced(item);
-    let picked: Vec<Item> = other.items.iter().filter(|item| has_trace(item) || has_key(item)).cloned().collect();
-    let mut other_keys = other.items.iter().filter_map(|item| item.seen.key).peekable();
-    if !picked.is_empty() {
-        (if picked.iter().any(has_trace) { Basis::Trace } else { Basis::Key }, picked)
-    } else if own.items.len() == 1 && own.lack.is_none() {
-        (Basis::Alone, other.items.clone())
-    } else if subject.trace.is_some() && other.items.iter().any(is_traced) {
-        (Basis::Trace, picked)
-    } else if subject.key.is_some() && other_keys.peek().is_some() && other_keys.all(|key| keys.contains(&key)) {
-        (Basis::Key, picked)
-    } else {
-        (Basis::Range, other.items.clone())
+type Marks = (Option<u64>, Option<u64>);
+
+/// The input that has each mark, or `None` if several have it.
+pub(super) struct InputMarks<'a>(SortedMap<Marks, Option<&'a RecordFacts>>);
+
+fn marks(&RecordFacts { trace, key_hash, .. }: &RecordFacts) -> impl Iterator<Item = (SharedMark, Marks)> {
+    let all = [
+        trace.map(|_| (SharedMark::Trace, (trace, None))),
+        key_hash.map(|_| (SharedMark::Key, (None, key_hash))),
+        trace.and(key_hash).map(|_| (SharedMark::Both, (trace, key_hash))),
+    ];
+    all.into_iter().flatten()
+}
+
+impl<'a> InputMarks<'a> {
+    pub(super) fn of(inputs: &'a [RecordFacts]) -> Self {
+        let mut all = SortedMap::new();
+        for input in inputs {
+            for (_, mark) in marks(input) {
+                all.insert(mark, Some(input).filter(|_| !all.contains_key(&mark)));
+            }
+        }
+        Self(all)
+    }
+
+    pub(super) fn input_of(&self, result: &RecordFacts) -> Option<(SharedMark, &'a RecordFacts)> {
+        marks(result).find_map(|(kind, mark)| Some((kind, (*self.0.get(&mark)?)?)))
     }
 }
 
-impl Basis {
+impl SharedMark {
     pub(super) fn words(self) -> &'static str {
         match self {
-            Self::Trace => "matched by trace id",
-            Self::Key => "matched by key",
-            Self::Alone => "the only input of the transaction",
-            Self::Range => "only a range, because neither trace id nor key pairs these records",
+            Self::Trace => "has the same trace id",
+            Self::Key => "has the same key",
+            Self::Both => "has the same trace id and key",
         }
     }
 }

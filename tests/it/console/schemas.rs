@@ -15,6 +15,7 @@ use crate::commands::produce_consume::json_lines;
 use crate::process::child::{eventually, free_port, run};
 use crate::process::oncelog;
 use crate::raw::batch::Batch;
+use crate::raw::txn::Member;
 
 const ORDER: &str = r#"{"type": "record", "name": "Order", "fields": [{"name": "state", "type": "State"}]}"#;
 const STATE: &str = r#"{"type": "enum", "name": "State", "symbols": ["OPEN", "SHIPPED"]}"#;
@@ -126,6 +127,39 @@ fn values_are_shown_and_searched_decoded_and_a_bad_schema_costs_only_its_own() {
         json!([found.len(), found[0]["value"], found[0]["value_schema"]["decoded"]]),
         json!([1, "\0\0\0\0\x01\x02", {"state": "SHIPPED"}])
     );
+}
+
+#[test]
+fn an_audit_and_a_trace_read_decoded_keys_and_fields() {
+    let (url, _) = registry();
+    let broker = with_values(Some(&url), "secret");
+    let mut client = broker.connect();
+    let [open, shipped] = [b"\0\0\0\0\x01\0", b"\0\0\0\0\x01\x02"].map(|bytes| Some(bytes.to_vec()));
+    let inputs = vec![(open.clone(), open), (shipped.clone(), shipped)];
+    for (topic, records) in [("in", inputs), ("out", vec![(Some(b"OPEN".to_vec()), None)])] {
+        assert_eq!(client.create_topic_with(topic, 1, &[("retention.ms", "-1")]), 0);
+        assert_eq!(client.produce(topic, 0, None, &Batch { records, ..Batch::plain(0) }).code, 0);
+    }
+    assert_eq!(client.offset_commit("g", &Member::default(), "in", 0, 2), 0);
+    let audit = "group audit g --match state=key --results out --within 0";
+    for (line, registry, code, words) in [
+        (audit, &*url, 1, "missing  SHIPPED  in:0:1"),
+        (&format!("{audit} --where state=OPEN"), &url, 0, "1 passed input"),
+        (audit, "", 3, "needs a schema registry"),
+        (r#"trace in --key {"state":"SHIPPED"}"#, &url, 0, "in:0:1"),
+        (r#"trace in --key {"state":"SHIPPED"}"#, "", 1, "could not be decoded"),
+    ] {
+        let mut command = oncelog(broker.dir().path());
+        command.args(format!("{line} --bootstrap {}", broker.address()).split(' '));
+        if !registry.is_empty() {
+            command
+                .env("ONCELOG_CONSOLE__SCHEMA_REGISTRY", registry)
+                .env("ONCELOG_CONSOLE__SCHEMA_REGISTRY_USER", "me");
+            command.env("ONCELOG_CONSOLE__SCHEMA_REGISTRY_PASSWORD", "secret");
+        }
+        let said = run(&mut command);
+        assert!(said.code == Some(code) && (said.stdout.clone() + &said.stderr).contains(words), "{line}: {said:?}");
+    }
 }
 
 #[test]

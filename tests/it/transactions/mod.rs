@@ -2,6 +2,7 @@
 
 pub(crate) mod abandoned_requests;
 pub(crate) mod applications;
+pub(crate) mod audit_model;
 pub(crate) mod epoch_per_txn;
 pub(crate) mod faults;
 pub(crate) mod hidden_aborts;

@@ -5,10 +5,10 @@ use std::ops::Range;
 use std::str::FromStr;
 
 use oncelog_admin_api::{InputDoubt, PastOffsetMove};
+use oncelog_client::history::HistorySelection;
 use oncelog_engine::RecordLocation;
 use oncelog_engine::history::{FencingRecord, HistoryEntry, OffsetSpan, RecordedOutcome, TopicSpans};
 use oncelog_engine::{Offset, Producer, SortedMap};
-use oncelog_lineage::touched::Selection;
 use oncelog_runtime::reading::walk::WalkDirection;
 
 use crate::ApiError;
@@ -19,7 +19,7 @@ const MAX_LIMIT: usize = 1_000;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct HistoryQuery {
-    pub(super) selection: Selection,
+    pub(super) selection: HistorySelection,
     pub(super) kinds: Kinds,
     pub(super) subject: Subject,
     pub(super) cursor: Option<Cursor>,
@@ -72,7 +72,7 @@ impl HistoryQuery {
             Some(other) => return Err(ApiError::invalid(format!("kind is {other:?}: write transaction or fencing."))),
         };
         let time = "a time in milliseconds since 1970";
-        let selection = Selection {
+        let selection = HistorySelection {
             id: query.parsed("id", "")?,
             prefix: query.parsed("prefix", "")?.unwrap_or_default(),
             client: query.parsed("client", "")?,

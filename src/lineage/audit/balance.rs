@@ -1,0 +1,230 @@
+//! Decides from the counts of one id whether results are missing or extra. It is pure.
+//!
+//! An id that does not balance within the window is a doubt. It becomes a finding only if the records that could explain it
+//! cannot be gone, and `window.rs` says from which offsets that is so.
+
+use std::ops::Range;
+
+use oncelog_engine::Offset;
+
+use super::rule::ExpectedResults;
+
+/// The latest records of an id that are kept for each side.
+const CANDIDATES: usize = 10;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum RecordRole {
+    Input,
+    /// An input that has other ids too.
+    SharedInput,
+    /// An input that need not have a result.
+    Exempt,
+    /// A repair's copy of an input that is still there.
+    Copy,
+    Result,
+}
+
+/// One id of one record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Tally {
+    /// Its place among the audit's partitions.
+    pub(super) partition: usize,
+    pub(super) offset: Offset,
+    pub(super) role: RecordRole,
+}
+
+/// What the offsets of one partition mean.
+#[derive(Debug, Clone, Default)]
+pub(super) struct PartitionBounds {
+    /// The group has passed the inputs below it.
+    pub(super) committed: Offset,
+    /// Where the time begins that the user has asked about. Deletion can make the window begin later.
+    pub(super) asked_from: Offset,
+    pub(super) window: Range<Offset>,
+    /// Results from here to the window are among transactions of both times.
+    pub(super) mixed_from: Offset,
+    /// The service is known to have been at work from here on.
+    pub(super) owed_from: Offset,
+    /// From here on, a record's counterpart cannot be deleted.
+    pub(super) safe_from: Offset,
+}
+
+/// What holds for all ids.
+#[derive(Debug, Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
+pub(super) struct CountingTerms {
+    pub(super) expect: ExpectedResults,
+    /// Whether both sides begin at one commit of the history.
+    pub(super) is_start_exact: bool,
+    /// Whether inputs are deleted, or were left unread.
+    pub(super) are_inputs_cut: bool,
+    /// Whether records before the window were left unread.
+    pub(super) is_partial: bool,
+    /// Whether the results come from a list, which does not say when they were written.
+    pub(super) is_listed: bool,
+    /// Whether records may exist that were not counted under their id.
+    pub(super) may_lack_results: bool,
+    pub(super) may_lack_inputs: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Balance {
+    Even,
+    Missing(u64),
+    Extra(u64),
+    /// Its input lies before the first one that has a result.
+    BeforeStart,
+    MaybeMissing,
+    MaybeExtra,
+}
+
+/// Counts of one side of an id.
+#[derive(Debug, Clone, Copy, Default)]
+struct SideCounts {
+    all: u64,
+    before_window: u64,
+    /// The others count only results, and inputs that are passed and must have a result.
+    within: u64,
+    /// Asked about, but before the window.
+    at_edge: u64,
+    owed: u64,
+    provable: u64,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct IdCounts {
+    pub(super) id: Vec<u8>,
+    inputs: SideCounts,
+    results: SideCounts,
+    pub(super) passed: u64,
+    pub(super) waiting_within: u64,
+    pub(super) waiting_copies: u64,
+    /// Results before the window that may belong to an input within it.
+    mixed: u64,
+    early_and_safe: u64,
+    pub(super) input_places: Vec<Tally>,
+    pub(super) result_places: Vec<Tally>,
+    /// Its first record in each partition.
+    pub(super) firsts: Vec<Tally>,
+}
+
+impl IdCounts {
+    pub(super) fn of(id: &[u8]) -> Self {
+        Self { id: id.to_vec(), ..Self::default() }
+    }
+
+    /// Keeps the memory of the lists.
+    pub(super) fn begin(&mut self, id: &[u8]) {
+        let Self { id: mut own, mut input_places, mut result_places, mut firsts, .. } = std::mem::take(self);
+        id.clone_into(&mut own);
+        [&mut input_places, &mut result_places, &mut firsts].into_iter().for_each(Vec::clear);
+        *self = Self { id: own, input_places, result_places, firsts, ..Self::default() };
+    }
+
+    pub(super) fn inputs(&self) -> u64 {
+        self.inputs.all
+    }
+
+    pub(super) fn results(&self) -> u64 {
+        self.results.all
+    }
+
+    pub(super) fn passed_within(&self) -> u64 {
+        self.inputs.within
+    }
+
+    pub(super) fn results_within(&self) -> u64 {
+        self.results.within
+    }
+
+    pub(super) fn add(&mut self, tally: Tally, bounds: &PartitionBounds) {
+        let offset = tally.offset;
+        let is_passed = offset < bounds.committed;
+        let is_early = offset < bounds.window.start;
+        let (side, places, is_due) = match tally.role {
+            RecordRole::Copy => {
+                self.waiting_copies += u64::from(!is_passed);
+                return;
+            }
+            RecordRole::Exempt => (&mut self.inputs, &mut self.input_places, false),
+            RecordRole::Input | RecordRole::SharedInput => {
+                self.passed += u64::from(is_passed);
+                self.waiting_within += u64::from(!is_passed && offset < bounds.window.end);
+                (&mut self.inputs, &mut self.input_places, is_passed && offset < bounds.window.end)
+            }
+            RecordRole::Result => {
+                self.mixed += u64::from(is_early && offset >= bounds.mixed_from);
+                self.early_and_safe += u64::from(offset < bounds.mixed_from && offset >= bounds.safe_from);
+                (&mut self.results, &mut self.result_places, offset < bounds.window.end)
+            }
+        };
+        side.all += 1;
+        side.before_window += u64::from(is_early);
+        if is_due {
+            side.within += u64::from(!is_early);
+            side.at_edge += u64::from(is_early && offset >= bounds.asked_from);
+            side.owed += u64::from(offset >= bounds.owed_from);
+            side.provable += u64::from(offset >= bounds.owed_from.max(bounds.safe_from));
+        }
+        if places.len() == CANDIDATES {
+            places.remove(0);
+        }
+        places.push(tally);
+        if self.firsts.last().is_none_or(|last| last.partition != tally.partition) {
+            self.firsts.push(tally);
+        }
+    }
+
+    pub(super) fn balance(&self, terms: &CountingTerms) -> Balance {
+        let Self { inputs, results, .. } = self;
+        let (may_lack, may_exceed) = self.doubts(terms);
+        let (missing, extra) = match terms.expect {
+            ExpectedResults::Some => (
+                if results.all == 0 && inputs.provable == inputs.owed { inputs.provable } else { 0 },
+                if inputs.all == 0 { results.provable } else { 0 },
+            ),
+            ExpectedResults::One => {
+                (inputs.provable.saturating_sub(results.all), results.provable.saturating_sub(inputs.all))
+            }
+            ExpectedResults::AtMostOne => (0, results.provable.saturating_sub(inputs.all)),
+        };
+        // A result whose input may be deleted is never extra.
+        let may_prove_extra =
+            !terms.may_lack_inputs && (!terms.are_inputs_cut || terms.is_start_exact && inputs.all > 0);
+        if missing > 0 && !terms.may_lack_results && (may_lack || inputs.at_edge > 0) {
+            Balance::Missing(missing)
+        } else if extra > 0 && may_prove_extra && (may_exceed || results.at_edge > 0) {
+            Balance::Extra(extra)
+        } else if may_lack && inputs.owed <= results.all && inputs.owed < self.passed {
+            Balance::BeforeStart
+        } else if may_lack {
+            Balance::MaybeMissing
+        } else if may_exceed {
+            Balance::MaybeExtra
+        } else {
+            Balance::Even
+        }
+    }
+
+    /// Returns whether the window has too few results, and whether it has too many.
+    fn doubts(&self, terms: &CountingTerms) -> (bool, bool) {
+        let Self { inputs, results, .. } = self;
+        // A list also has the results of earlier inputs, and of deleted ones.
+        let is_asked = inputs.all > inputs.before_window || inputs.all == 0 && !terms.are_inputs_cut;
+        let has_results = results.within > 0 && (!terms.is_listed || is_asked);
+        if terms.expect == ExpectedResults::Some {
+            return (inputs.within > 0 && results.all == 0, has_results && inputs.all == 0);
+        }
+        let later_results = results.all - results.before_window;
+        // A result can come before its offset, and an input before the window can have its result within it.
+        let early_surplus = (self.mixed + self.early_and_safe).saturating_sub(inputs.before_window);
+        let early_shortfall = inputs.before_window.saturating_sub(results.before_window);
+        let credit = if terms.is_partial { self.mixed } else { early_surplus.max(self.mixed) };
+        let lacks = inputs.within > later_results + credit
+            || !terms.is_start_exact && inputs.within > 0 && inputs.owed > results.all;
+        // With an exact start, the surplus of an earlier input is not the window's.
+        let debit = if terms.is_start_exact && inputs.before_window > 0 { 0 } else { early_surplus };
+        let exceeds = has_results && later_results + debit > inputs.all - inputs.before_window + early_shortfall;
+        (lacks && terms.expect == ExpectedResults::One, exceeds)
+    }
+}

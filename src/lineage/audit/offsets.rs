@@ -1,0 +1,190 @@
+//! What the offsets alone show: input that was deleted before the group passed it, and what resets have skipped or repeated.
+
+use std::ops::{ControlFlow, Range};
+
+use oncelog_client::{ClientError, PartitionName};
+use oncelog_engine::Offset;
+
+use super::GroupAudit;
+use super::partitions::AuditedPartition;
+use super::report::{AuditFinding, AuditVerdict};
+use crate::instant;
+use crate::reader::PartitionScan;
+
+const RANGES_PER_PARTITION: usize = 32;
+
+/// The ranges of one partition that the group has not processed once. It keeps the latest.
+#[derive(Default)]
+pub(super) struct OffsetLedger {
+    ranges: Vec<NotedRange>,
+    /// The offsets that the group is known to have passed.
+    passed: Option<Range<Offset>>,
+    /// The reset that has moved the group back, and its time, until the group has caught up.
+    replay: Option<(String, i64)>,
+}
+
+#[derive(Clone)]
+struct NotedRange {
+    offsets: Range<Offset>,
+    /// `Unverified` is for offsets that were deleted before their commit.
+    verdict: AuditVerdict,
+    by: String,
+    at_ms: i64,
+}
+
+fn without(range: &Range<Offset>, other: &Range<Offset>) -> impl Iterator<Item = Range<Offset>> + use<> {
+    [range.start..range.end.min(other.start), range.start.max(other.end)..range.end]
+        .into_iter()
+        .filter(|it| !it.is_empty())
+}
+
+impl OffsetLedger {
+    fn add(&mut self, new: NotedRange) {
+        let continues = |last: &&mut NotedRange| {
+            (last.offsets.end, last.verdict, &last.by) == (new.offsets.start, new.verdict, &new.by)
+        };
+        if new.offsets.is_empty() {
+            return;
+        }
+        if let Some(last) = self.ranges.last_mut().filter(continues) {
+            last.offsets.end = new.offsets.end;
+        } else {
+            self.ranges.drain(..(self.ranges.len() + 1).saturating_sub(RANGES_PER_PARTITION));
+            self.ranges.push(new);
+        }
+    }
+
+    fn pass(&mut self, from: Offset, to: Offset) {
+        self.passed = Some(self.passed.take().map_or(from..to, |passed| passed.start..passed.end.max(to)));
+    }
+
+    pub(super) fn note_expired(&mut self, offsets: Range<Offset>, at_ms: i64) {
+        self.add(NotedRange { offsets, verdict: AuditVerdict::Unverified, by: String::new(), at_ms });
+    }
+
+    /// A reset needs an empty group, so its next member reads from there. After any other move, a consumer may just go on.
+    pub(super) fn note_reset(&mut self, from: Offset, to: Offset, by: String, at_ms: i64) {
+        self.pass(from, from);
+        if to < from {
+            self.replay = Some((by, at_ms));
+        } else {
+            let new = self.passed.as_ref().map_or(from, |passed| passed.end)..to;
+            self.add(NotedRange { offsets: new, verdict: AuditVerdict::Skipped, by, at_ms });
+            self.pass(from, to);
+        }
+    }
+
+    pub(super) fn note_commit(&mut self, from: Option<Offset>, to: Option<Offset>) {
+        let Some(to) = to else { return };
+        // A first commit has read its last offset, and where it began is not known.
+        let read = from.unwrap_or(to - 1)..to;
+        if let Some(((by, at_ms), passed)) = self.replay.clone().zip(self.passed.clone()) {
+            let mut again = Vec::from([read.start.max(passed.start)..to.min(passed.end); 1]);
+            for noted in std::mem::take(&mut self.ranges) {
+                if noted.verdict == AuditVerdict::Skipped {
+                    again = again.iter().flat_map(|offsets| without(offsets, &noted.offsets)).collect();
+                    self.ranges
+                        .extend(without(&noted.offsets, &read).map(|offsets| NotedRange { offsets, ..noted.clone() }));
+                } else {
+                    self.ranges.push(noted);
+                }
+            }
+            for offsets in again {
+                self.add(NotedRange { offsets, verdict: AuditVerdict::Repeated, by: by.clone(), at_ms });
+            }
+            self.replay.take_if(|_| to >= passed.end);
+        }
+        self.pass(read.start, to);
+    }
+
+    /// Call this if moves may be missing. One of them may have gone back for what was skipped.
+    pub(super) fn lose_track(&mut self) {
+        self.replay = None;
+        for noted in self.ranges.iter_mut().filter(|noted| noted.verdict == AuditVerdict::Skipped) {
+            noted.verdict = AuditVerdict::Unverified;
+        }
+    }
+}
+
+fn finding(part: &PartitionName, offsets: &Range<Offset>, verdict: AuditVerdict, what: &str) -> AuditFinding {
+    let why = match offsets.end - offsets.start {
+        1 => format!("offset {} was {what}", offsets.start),
+        _ => format!("offsets {} to {} were {what}", offsets.start, offsets.end - 1),
+    };
+    let inputs = vec![format!("{}:{}:{}", part.topic, part.index, offsets.start)];
+    AuditFinding {
+        verdict,
+        id: None,
+        count: offsets.end.abs_diff(offsets.start),
+        inputs,
+        results: Vec::new(),
+        why,
+        transaction: None,
+    }
+}
+
+impl GroupAudit<'_> {
+    /// Returns the input that is deleted and not passed. Its deletion has no time, so it counts in every window.
+    pub(super) fn deleted_unread(&self, input: &AuditedPartition) -> Option<AuditFinding> {
+        let committed = self.committed.get(&input.name).copied();
+        let offsets = committed.unwrap_or(0)..input.log.start;
+        let past = self.past.partition(&input.name);
+        if input.unused.used_in(offsets.clone()) <= 0 || past.is_some_and(|past| past.has_only_markers(&offsets)) {
+            return None;
+        }
+        // Only transactions write markers and aborted records.
+        let has_records = past.filter(|_| committed.is_some()).is_some_and(|past| {
+            // A group that was moved back has passed more than its offset says.
+            let reached = past.ledger.passed.as_ref().map(|passed| passed.end);
+            let has_plain_records = !past.has_transactions && reached.is_some_and(|end| end < input.log.start);
+            self.past.known_since_ms.is_some() && past.last_deleted_record >= committed.max(reached)
+                || has_plain_records && self.past.covers(i64::MIN)
+        });
+        Some(if has_records {
+            finding(&input.name, &offsets, AuditVerdict::Skipped, "deleted before the group had passed them")
+        } else if committed.is_some() {
+            finding(&input.name, &offsets, AuditVerdict::Unverified, "deleted unread, and may have held only markers")
+        } else {
+            finding(&input.name, &offsets, AuditVerdict::Unverified, "deleted, and the group has no offset there")
+        })
+    }
+
+    /// Returns what the ledger has for the audited time. With a rule, the counts decide what a reset has done.
+    pub(super) async fn moved_offsets(&mut self, input: &AuditedPartition) -> Result<Vec<AuditFinding>, ClientError> {
+        let time = self.question.since_unix_ms.unwrap_or(i64::MIN)..=self.question.until_unix_ms.unwrap_or(i64::MAX);
+        let ranges = self.past.partition(&input.name).into_iter().flat_map(|past| &past.ledger.ranges);
+        let mut all = Vec::new();
+        for NotedRange { offsets, verdict, by, at_ms } in ranges.filter(|noted| time.contains(&noted.at_ms)) {
+            if by.is_empty() {
+                let what = format!("deleted before the commit at {}, and may not have been read", instant(*at_ms));
+                all.push(finding(&input.name, offsets, *verdict, &what));
+                continue;
+            }
+            let is_repeated = *verdict == AuditVerdict::Repeated;
+            let end = if is_repeated { offsets.end } else { offsets.end.min(input.bounds.committed) };
+            let offsets = offsets.start..end.min(input.log.end);
+            if offsets.is_empty() || self.matching().is_ok() {
+                continue;
+            }
+            let mut has_record = false;
+            let mut scan = PartitionScan::new(&input.name, offsets.start.max(input.log.start)..offsets.end, &[]);
+            let mut visit = |_: &_, _: &oncelog_payload::ShownRecord<'_>| {
+                has_record = true;
+                ControlFlow::Break(())
+            };
+            let unread = self.reader.scan(&mut scan, &mut visit).await?;
+            let what = format!("{} {by}", if is_repeated { "processed again after" } else { "passed by" });
+            if has_record {
+                all.push(finding(&input.name, &offsets, *verdict, &what));
+            } else if unread.is_some() || offsets.start < input.log.start {
+                all.push(finding(
+                    &input.name,
+                    &offsets,
+                    AuditVerdict::Unverified,
+                    &format!("{what}, and cannot be read"),
+                ));
+            }
+        }
+        Ok(all)
+    }
+}
