@@ -92,7 +92,7 @@ pub(crate) fn serve_temporarily(
     };
     let running = runtime.block_on(oncelog_server::start(config.clone(), dependencies))?;
     let status = args.lend(&config, &running, &mut cleanup);
-    let status = status.map(|status| runtime.block_on(args.conclude(&running, status)));
+    let status = status.map(|status| runtime.block_on(args.conclude(&config, &running, status)));
     // The data is removed anyway, so this failure must not replace the result of the tests.
     if let Err(error) = runtime.block_on(running.stop()) {
         tracing::warn!(%error, "the temporary broker did not stop cleanly");

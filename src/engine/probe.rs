@@ -42,6 +42,7 @@ pub enum ProbeObservation {
         offsets: Vec<SentOffset>,
         /// Whether the transaction had added a partition.
         has_results: bool,
+        wall_ms: i64,
     },
     Staged(TransactionalId, Vec<SentOffset>),
     /// A transaction has committed these.
@@ -134,6 +135,8 @@ pub struct ProbeTrial {
     /// The id that was refused first, and whether it has had a new producer since. The epoch cannot tell that, because
     /// it may change with every transaction.
     producer: Option<(TransactionalId, bool)>,
+    /// The transactional id that was refused first, and when. They find the aborted transaction in the history.
+    pub first_refusal: Option<(TransactionalId, i64)>,
     refused: SortedMap<PartitionId, RefusedOffsets>,
     /// For each partition, the last offset with which a transaction was allowed to move it.
     pub staged: SortedMap<PartitionId, SentOffset>,
@@ -367,7 +370,8 @@ impl AbortProbe {
             offsets
         };
         match observation {
-            ProbeObservation::Refused { id, offsets, has_results } => {
+            ProbeObservation::Refused { id, offsets, has_results, wall_ms } => {
+                trial.first_refusal.get_or_insert_with(|| (id.clone(), wall_ms));
                 trial.note_refused(id, admit(trial, offsets), has_results, &self.starts);
             }
             ProbeObservation::Staged(id, offsets) => trial.note_staged(&id, admit(trial, offsets)),
@@ -442,7 +446,8 @@ mod tests {
         };
         let mut probe = AbortProbe::default();
         for number in 0..5_000 {
-            let refusal = ProbeObservation::Refused { id: "id".into(), offsets: vec![sent(0)], has_results: true };
+            let refusal =
+                ProbeObservation::Refused { id: "id".into(), offsets: vec![sent(0)], has_results: true, wall_ms: 0 };
             probe.record(&format!("{number}").into(), None, refusal);
         }
         assert!(probe.is_full() && probe.open.len() < MAX_BYTES / GROUP_BYTES);

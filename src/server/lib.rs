@@ -35,14 +35,15 @@ mod threads;
 mod wrong_listener;
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::mpsc::Sender;
+use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use oncelog_broker::net::NetworkState;
 use oncelog_broker::telemetry::BrokerTracer;
 use oncelog_clock::Clock;
 use oncelog_cluster::ClusterTiming;
@@ -125,6 +126,8 @@ pub struct RunningBroker {
     pub admin: SocketAddr,
     pub console: Option<SocketAddr>,
     pub broker: Arc<Broker>,
+    /// It serves connections within this process.
+    pub network: Weak<NetworkState>,
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
     threads: Threads,

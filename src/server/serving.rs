@@ -1,7 +1,7 @@
 //! The tasks that serve a broker's ports.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -35,6 +35,7 @@ pub(super) struct Serving {
     pub(super) listening: Vec<(ListenerName, SocketAddr)>,
     pub(super) admin: SocketAddr,
     pub(super) console: Option<SocketAddr>,
+    pub(super) network: Weak<NetworkState>,
     pub(super) stop: watch::Sender<bool>,
     pub(super) tasks: JoinSet<()>,
 }
@@ -42,7 +43,8 @@ pub(super) struct Serving {
 impl Serving {
     pub(super) fn new(listening: Vec<(ListenerName, SocketAddr)>, admin: &TcpListener) -> Result<Self, StartError> {
         let admin = admin.local_addr().map_err(|error| StartError(format!("admin: {error}")))?;
-        Ok(Self { listening, admin, console: None, stop: watch::Sender::new(false), tasks: JoinSet::new() })
+        let stop = watch::Sender::new(false);
+        Ok(Self { listening, admin, console: None, network: Weak::new(), stop, tasks: JoinSet::new() })
     }
 
     /// Serves all ports of a single node.
@@ -83,6 +85,7 @@ impl Serving {
         security: Vec<ListenerSecurity>,
         network: &Arc<NetworkState>,
     ) {
+        self.network = Arc::downgrade(network);
         for ((name, listener), security) in listeners.into_iter().zip(security) {
             self.spawn(|stopping| oncelog_broker::net::serve(listener, name, security, Arc::clone(network), stopping));
         }

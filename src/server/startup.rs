@@ -171,10 +171,10 @@ pub(super) async fn open(
     progress.is_listening.store(true, Ordering::SeqCst);
     let mut ops = BrokerOps::new(Arc::clone(&broker), config, sockets::ports(&listening), traces.clone(), timelines);
     ops.token_keys = token_keys;
-    let Serving { listening, admin, console, stop, tasks } = accept(waiting, listening, ops, shared, traces)?;
+    let Serving { listening, admin, console, network, stop, tasks } = accept(waiting, listening, ops, shared, traces)?;
     let waited = leader.as_ref().map(|leader| leader.waited).unwrap_or_default();
     broker.metrics().started(broker.clock().exact().saturating_sub(waited), broker.clock().now().wall_ms);
-    Ok(Some(RunningBroker { listening, admin, console, broker, stop, tasks, threads, leader, _lock: lock }))
+    Ok(Some(RunningBroker { listening, admin, console, broker, network, stop, tasks, threads, leader, _lock: lock }))
 }
 
 /// The ports while the broker recovers.

@@ -1,5 +1,7 @@
 //! TxnOffsetCommit (T-241 to T-244).
 
+use std::time::Duration;
+
 use kafka_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestTopic;
 use kafka_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition as PartitionResult, TxnOffsetCommitResponseTopic as TopicResult,
@@ -18,6 +20,9 @@ use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::topic_keys::Named;
 use super::traces::TraceFact;
 use super::{convert, late};
+
+/// A client drops the results that still linger when it aborts, and the audit of `oncelog run --chaos` needs them.
+const PROBE_PAUSE: Duration = Duration::from_millis(250);
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: TxnOffsetCommitRequest = call.decode()?;
@@ -45,6 +50,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     {
         late::expect_repeat(ctx, call, &prints)?;
     }
+    if verdict == Err(Refusal::IllegalGeneration) && is_first_probed(ctx, &request.group_id) {
+        Box::pin(tokio::time::sleep(PROBE_PAUSE)).await;
+    }
     // Only the probe refuses version 0 like this. aiokafka then aborts without an EndTxn, and its next transaction would
     // commit the aborted records (T-626).
     if call.version == 0 && verdict == Err(Refusal::IllegalGeneration) {
@@ -58,6 +66,15 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         .of_instance(request.group_instance_id.as_deref())
         .in_transaction(Some(&request.transactional_id));
     respond(call, request.topics, &mut entries.verdicts(verdict).map(|verdict| codes.of(verdict)))
+}
+
+/// The probe may not have noted its refusal yet.
+fn is_first_probed(ctx: &Ctx, group: &str) -> bool {
+    let Some(probe) = ctx.broker.faults().and_then(|faults| faults.probe()) else { return false };
+    let first = probe.open.get(&GroupId::from(group)).and_then(|trial| trial.first_refusal.as_ref());
+    first.is_none_or(|(_, at_ms)| {
+        u128::from(ctx.broker.clock().now().wall_ms.abs_diff(*at_ms)) < PROBE_PAUSE.as_millis()
+    })
 }
 
 /// `codes` has the error code of each partition, in request order.

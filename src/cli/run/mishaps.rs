@@ -6,7 +6,8 @@ use oncelog_server::RunningBroker;
 
 use crate::table::{time, warn};
 
-pub(super) async fn report(running: &RunningBroker) {
+/// Returns whether the run fails: for a read of aborted records, or for a fault that never fired, if those count.
+pub(super) async fn report(running: &RunningBroker, reads_fail: bool, unfired_fail: bool) -> bool {
     let broker = &running.broker;
     let mishaps = broker.faults().map(|faults| faults.mishaps().clone()).unwrap_or_default();
     for (id, timeout) in mishaps.timeouts {
@@ -26,20 +27,25 @@ pub(super) async fn report(running: &RunningBroker) {
             named(&old)
         ));
     }
-    for reader in broker.reader().aborted_reads().all_readers().await {
+    let readers = broker.reader().aborted_reads().all_readers().await;
+    let has_failed = reads_fail && !readers.is_empty() || unfired_fail && !mishaps.unfired.is_empty();
+    let flag = if reads_fail { ", or give --allow-aborted-reads if that is meant" } else { "" };
+    for reader in readers {
         warn(&format!(
-            "{} read aborted records of topic {:?} ({} in all). Set isolation.level=read_committed.",
+            "{} read aborted records of topic {:?} ({} in all). Set isolation.level=read_committed{flag}.",
             named(&reader.client),
             reader.topic,
             reader.records
         ));
     }
+    let flag = if unfired_fail { " That fails the run, unless you give --allow-unfired-faults." } else { "" };
     for unfired in mishaps.unfired {
         let view = fault_view(unfired, broker.clock().now());
         let words = [Some(view.fault), view.api, view.error, view.transactional_id, view.client_id];
         let words: Vec<String> = words.into_iter().flatten().collect();
-        warn(&format!("fault {} ({}) never fired, because no request matched it.", view.number, words.join(" ")));
+        warn(&format!("fault {} ({}) never fired, because no request matched it.{flag}", view.number, words.join(" ")));
     }
+    has_failed
 }
 
 fn named(client: &TxnClient) -> String {

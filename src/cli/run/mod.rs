@@ -1,5 +1,6 @@
 //! `oncelog run`: a temporary broker for one test suite. It runs in this process, so it cannot outlive it.
 
+mod audits;
 pub(crate) mod cleanup;
 mod mishaps;
 
@@ -19,6 +20,7 @@ use oncelog_config::{Config, ConfigFlags, UNDER_RUN};
 use oncelog_monitoring::probe_report;
 use oncelog_server::RunningBroker;
 
+use super::audit::RuleArgs;
 use super::warn;
 use cleanup::Cleanup;
 
@@ -41,6 +43,7 @@ type Signals = SignalsInfo<WithRawSiginfo>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
+#[command(mut_arg("matching", |rule| rule.requires("chaos")))]
 pub(crate) struct Run {
     /// Make each group abort one transaction, and fail if an application can lose input
     #[arg(long)]
@@ -48,9 +51,15 @@ pub(crate) struct Run {
     /// With --chaos, leave this group alone; may be repeated
     #[arg(long = "exempt-group", value_name = "GROUP", requires = "chaos")]
     exempt_groups: Vec<String>,
-    /// With --chaos, pass even if no group was probed, as in tests that only produce
+    /// With --chaos, pass even if no group was probed, as in tests that only produce, or if an audit cannot verify one
     #[arg(long, requires = "chaos")]
     allow_untested: bool,
+    /// With --chaos, pass even if a consumer has read aborted records
+    #[arg(long, requires = "chaos")]
+    allow_aborted_reads: bool,
+    /// Pass even if an injected fault never fired
+    #[arg(long)]
+    allow_unfired_faults: bool,
     /// Fail if no client connects
     #[arg(long)]
     require_clients: bool,
@@ -64,6 +73,8 @@ pub(crate) struct Run {
     /// Without a command, the addresses are printed as JSON, and the broker runs until standard input closes
     #[arg(value_name = "COMMAND", trailing_var_arg = true)]
     command: Vec<OsString>,
+    #[command(flatten)]
+    rule: RuleArgs,
 }
 
 #[derive(Serialize)]
@@ -149,20 +160,21 @@ impl Run {
     }
 
     /// Says on standard error what the broker has seen, and returns the status of the whole run.
-    pub(crate) async fn conclude(&self, running: &RunningBroker, status: ExitStatus) -> ExitStatus {
-        mishaps::report(running).await;
-        let mut has_failed = false;
+    pub(crate) async fn conclude(&self, config: &Config, running: &RunningBroker, status: ExitStatus) -> ExitStatus {
+        let mut has_failed =
+            mishaps::report(running, self.chaos && !self.allow_aborted_reads, !self.allow_unfired_faults).await;
         // A test may seed its topics with oncelog's commands, while its application connects elsewhere.
         let is_unused = !running.broker.has_had_application()
             && (self.require_clients || self.chaos || !running.broker.has_had_clients());
         if is_unused && (self.require_clients || status.success() && !self.command.is_empty()) {
             warn(NO_CLIENT);
-            has_failed = self.require_clients;
+            has_failed |= self.require_clients;
         }
         if self.chaos {
             if let Ok(Some(report)) = probe_report(&running.broker).await {
                 report.lines().into_iter().for_each(warn);
                 has_failed |= report.failed;
+                has_failed |= audits::report(running, config, &self.rule.rule(), self.allow_untested).await;
                 if !self.allow_untested && !report.has_probed() {
                     warn(NOTHING_PROBED);
                     has_failed = true;

@@ -10,10 +10,11 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;
 use tempfile::{TempDir, tempdir};
 
-use super::child::{eventually, free_port, page, run, until};
+use super::child::{eventually, free_port, page, run, side_by_side, until};
 use super::{PROGRAM, oncelog, serve};
 use crate::console::open;
 use crate::raw::Client;
+use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadUncommitted;
 use crate::raw::txn::Member;
 
@@ -41,7 +42,7 @@ fn exit_code(child: &mut Child) -> Option<i32> {
 
 #[test]
 fn the_exit_code_is_that_of_the_command() {
-    let rows: [(&[&str], i32, &str); 22] = [
+    let rows: [(&[&str], i32, &str); 23] = [
         (&["--chaos", "--", "true"], 1, "no group was probed"),
         (
             &["--chaos", "sh", "-c", r#"echo a | "$PROGRAM" produce t >&2; "$PROGRAM" consume t --group g >&2"#],
@@ -51,6 +52,7 @@ fn the_exit_code_is_that_of_the_command() {
         (&["--chaos", "sh", "-c", "exit 7"], 7, "no group was probed"),
         (&["--chaos", "--allow-untested", "--", "true"], 0, "untested: no group"),
         (&["--allow-untested", "--", "true"], 2, "--chaos"),
+        (&["--match", "key", "--", "true"], 2, "--chaos"),
         (&["sh", "-c", r#""$PROGRAM" fault probe >&2; "$PROGRAM" fault verdicts >&2"#], 1, "no group was probed"),
         (&["--chaos", "--set", "faults.enabled=false", "--", "true"], 1, "--chaos needs faults.enabled"),
         (&["--", PROGRAM, "cluster", "status"], 2, "could only reach a real cluster"),
@@ -198,11 +200,76 @@ fn only_a_lasting_broker_warns_of_faults_on_loopback() {
     until("the warning", || server.log().contains("faults.enabled: any client"));
 }
 
+/// Each try has the inputs that get a result, and the offset that it sends. The probe aborts the first.
+#[test]
+fn chaos_passes_only_a_run_that_repeats_the_aborted_work() {
+    type Row<'a> = (&'a str, &'a [(&'a [usize], i64)], i32, &'a str);
+    let rows: [Row<'_>; 11] = [
+        ("", &[(&[0, 1], 2), (&[0, 1], 2), (&[2, 3], 4)], 0, "retried"),
+        ("", &[(&[0, 1], 2), (&[1, 2], 3), (&[3], 4)], 1, "missing  k0"),
+        ("", &[(&[0, 1], 2), (&[0, 1, 0, 1], 2), (&[2, 3], 4)], 1, "extra  k0"),
+        // Only the user can say that a later input must have a result.
+        ("", &[(&[0, 1], 2), (&[0, 1], 2), (&[3], 4)], 0, "retried"),
+        ("--match key", &[(&[0, 1], 2), (&[0, 1], 2), (&[3], 4)], 1, "missing  k2"),
+        ("--match key", &[(&[0, 1], 2), (&[0, 1], 2), (&[2, 3], 4)], 0, "retried"),
+        ("--match trace", &[(&[0, 1], 2), (&[0, 1], 2)], 1, "No id is found"),
+        ("", &[(&[0, 1], 2)], 1, "has committed no input"),
+        ("--allow-untested", &[(&[0, 1], 2)], 0, "has committed no input"),
+        ("--require-clients", &[(&[0, 1], 2), (&[0, 1], 2)], 1, "read aborted records"),
+        ("--require-clients --allow-aborted-reads", &[(&[0, 1], 2), (&[0, 1], 2)], 0, "read aborted records"),
+    ];
+    side_by_side(rows, |(flags, tries, code, words)| {
+        let dir = tempdir().unwrap();
+        let line: Vec<&str> = ["--chaos"].into_iter().chain(flags.split_whitespace()).collect();
+        let mut child =
+            command(&dir, &line).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let addresses = BufReader::new(child.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+        let address = serde_json::from_str::<Value>(&addresses).unwrap()["bootstrap"]
+            .as_str()
+            .unwrap()
+            .replace("localhost", "127.0.0.1");
+        let mut client = Client::connect(address.parse().unwrap());
+        let keyed = |batch, ids: &[usize]| Batch {
+            records: ids.iter().map(|id| (Some(format!("k{id}").into_bytes()), None)).collect(),
+            ..batch
+        };
+        assert_eq!(["in", "out"].map(|topic| client.create_topic_with(topic, 1, &[("retention.ms", "-1")])), [0; 2]);
+        assert_eq!(client.produce("in", 0, None, &keyed(Batch::plain(0), &[0, 1, 2, 3])).code, 0);
+        let owner = client.owner("id");
+        let mut sequence = 0;
+        for (number, (ids, end)) in tries.iter().enumerate() {
+            assert_eq!(client.fetch("in", 0, i64::try_from(ids[0]).unwrap(), ReadUncommitted).code, 0);
+            assert_eq!(
+                (client.add_partitions("id", owner, &[("out", 0)]), client.add_offsets("id", owner, "g")),
+                (vec![0], 0)
+            );
+            assert_eq!(
+                client.produce("out", 0, Some("id"), &keyed(Batch::transactional(owner, sequence, 0), ids)).code,
+                0
+            );
+            sequence += i32::try_from(ids.len()).unwrap();
+            assert_eq!(
+                client.txn_offset_commit("id", owner, "g", &Member::default(), ("in", 0, *end)) == 0,
+                number > 0
+            );
+            client.end_txn_surely("id", owner, number > 0);
+        }
+        if words.contains("aborted records") {
+            assert_eq!(client.fetch("out", 0, 0, ReadUncommitted).code, 0);
+        }
+        let output = child.wait_with_output().unwrap();
+        let errors = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.code() == Some(code) && errors.contains(words), "{flags} {tries:?}: {errors}");
+    });
+}
+
 #[test]
 fn a_run_ends_with_what_went_wrong() {
     let script = r#"{ "$PROGRAM" fault error Heartbeat 16; "$PROGRAM" fault lift; "$PROGRAM" fault hold-markers --for-ms 1
         } >/dev/null 2>&1; echo "$ONCELOG_CLIENT_BOOTSTRAP"; cat; exit $0"#;
-    for (flag, own_code, code) in [("--", "0", 0), ("--chaos", "0", 1), ("--chaos", "7", 7)] {
+    for (flag, own_code, code) in
+        [("--", "0", 1), ("--allow-unfired-faults", "0", 0), ("--chaos", "0", 1), ("--chaos", "7", 7)]
+    {
         let dir = tempdir().unwrap();
         let mut command = command(&dir, &[flag, "sh", "-c", script, own_code]);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();

@@ -57,7 +57,9 @@ impl Coordinator {
             self.state.check_staging(claimed, group, claim, offsets, now)?;
             let has_results =
                 self.state.txns.get(id).and_then(TxnMetadata::ongoing).is_some_and(|open| !open.parts.is_empty());
-            effects.observe(group, client(), ProbeObservation::Refused { id: id.clone(), offsets: sent, has_results });
+            let refusal =
+                ProbeObservation::Refused { id: id.clone(), offsets: sent, has_results, wall_ms: now.wall_ms };
+            effects.observe(group, client(), refusal);
             return Err(Refusal::IllegalGeneration);
         }
         self.state.stage_for_group(claimed, group, claim, offsets.clone(), now)?;
