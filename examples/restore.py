@@ -4,11 +4,12 @@
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, TopicPartition
 
 
-def restore(topic: str, partition: int, group: str) -> dict[bytes, bytes]:
+def restore(topic: str, partition: int, group: str, broker: dict[str, str] | None = None) -> dict[bytes, bytes]:
     config = {
         "bootstrap.servers": "127.0.0.1:9092",
         "group.id": group,  # the application's group, so that its ACL applies; these consumers do not join it
         "enable.auto.commit": False,
+        **(broker or {}),
     }
     probe = Consumer({**config, "isolation.level": "read_uncommitted"})
     _, end = probe.get_watermark_offsets(TopicPartition(topic, partition), timeout=10)

@@ -20,7 +20,7 @@ from members import Metrics
 ADVANCE = "db.execute(ADVANCE, [message.partition(), message.offset() + 1]).rowcount"
 # Each variant has a program, and replacements in its text.
 NAIVE = {
-    "relay-only-deletes": ("relay", {'json.loads(restore("relayed", 0, group="relay").get(b"ids", "[]"))': "[]"}),
+    "relay-only-deletes": ("relay", {'restore("relayed", 0, group="relay", broker=BROKER)': "{}"}),
     "relay-keeps-highest-id": (
         "relay",
         {'ORDER BY id LIMIT 500")': 'WHERE id > %s ORDER BY id LIMIT 500", [max(ids, default=0)])'},
