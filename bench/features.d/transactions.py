@@ -98,11 +98,11 @@ def history(stage: Stage) -> None:
     stage.time_lines("oncelog txn history --json --limit 0", ledger(stage).commits + ledger(stage).aborts)
 
 
-def audit(flags: str, stage: Stage) -> None:
+def audit(flags: str, passed: bool, stage: Stage) -> None:
     commits = ledger(stage).commits
     with stage.timed():
         said = stage.shell(f"oncelog group audit {GROUP} --json {flags}")
-    expect("audited records", json.loads(said)["records"], commits)
+    expect("counted inputs", json.loads(said)["passed"], commits if passed else 0)
 
 
 def follows(line: str, stage: Stage) -> None:
@@ -131,12 +131,12 @@ HISTORY = [
     Row("txn history --json", history, "txn history"),
     Row("txn show --input", partial(follows, "txn show --input"), "txn show --input"),
     Row("trace", partial(follows, "trace"), "trace"),
-    Row("group audit", partial(audit, ""), "group audit"),
-    Row("group audit --match key", partial(audit, "--match key"), "group audit"),
+    Row("group audit --offsets-only", partial(audit, "--offsets-only", False), "group audit"),
+    Row("group audit --match key", partial(audit, "--match key", True), "group audit"),
     Row("console: transactions", page("/v1/transactions", '"transactional_id"', PRODUCERS), is_fixed=True),
     Row("console: a group", page(f"/v1/groups/{GROUP}", '"committed_offset"', PRODUCERS), is_fixed=True),
     Row("console: history", page("/v1/history?limit=50", '"outcome"', 50), "txn history", is_fixed=True),
-    Row("console: audit", page(f"/v1/groups/{GROUP}/audit", '"verdict":"once"', PRODUCERS), "group audit"),
+    Row("console: audit", page(f"/v1/groups/{GROUP}/audit?match=key", '"exit_code":0', 1), "group audit"),
     Row("console: trace", page("/v1/trace?record={}:0:1", '"outcome":"committed"', 1), "trace"),
 ]
 ABORTS = [

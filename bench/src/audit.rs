@@ -1,4 +1,4 @@
-//! Compares `group audit` with `consume --json` of the same topics. A transaction with one record is the audit's worst case.
+//! Compares `group audit` with `consume --json` of the same topics, for a right service and for one that has lost everything.
 
 use std::ops::Range;
 use std::path::Path;
@@ -9,37 +9,64 @@ use crate::figures::{figure, heading};
 use crate::raw::batch::Batch;
 use crate::raw::txn::Member;
 
-const PRODUCERS: i32 = 16;
+const PARTITIONS: i32 = 1_000;
+const PRODUCERS: i32 = 8;
 const ORDERS_PER_BATCH: usize = 100;
 const ABORT_EVERY: i32 = 50;
 
 pub(crate) fn run(program: &Path, transactions: i32, records: i32) {
-    heading(&format!("the audit of {PRODUCERS} producers, which abort one transaction in {ABORT_EVERY} and repeat it"));
+    heading(&format!(
+        "the audit of {PARTITIONS} partitions, in which one transaction in {ABORT_EVERY} is aborted and repeated"
+    ));
     // The raw client's timestamps are older than the default retention.
-    let topics = format!("create_topics=orders:{PRODUCERS}:1:retention.ms=-1,invoices:{PRODUCERS}:1:retention.ms=-1");
-    let server = Server::of(program, &["durability=relaxed", &topics]);
+    let topics = ["orders", "invoices", "empty"].map(|topic| format!("{topic}:{PARTITIONS}:1:retention.ms=-1"));
+    let server = Server::of(program, &["durability=relaxed", &format!("create_topics={}", topics.join(","))]);
+    let fetched = || {
+        server
+            .metrics()
+            .unwrap()
+            .iter()
+            .filter(|(name, _)| name.starts_with("oncelog_fetched_bytes_total"))
+            .map(|(_, bytes)| bytes)
+            .sum::<f64>()
+    };
     let mut done = 0;
-    for each in [transactions / 10 / PRODUCERS, transactions / PRODUCERS] {
+    for each in [transactions / 10 / PARTITIONS, transactions / PARTITIONS] {
         std::thread::scope(|scope| {
-            for partition in 0..PRODUCERS {
+            for first in 0..PRODUCERS {
                 let server = &server;
-                scope.spawn(move || process(server, partition, done..each, records));
+                let partitions = (first..PARTITIONS).step_by(PRODUCERS as usize);
+                scope.spawn(move || partitions.for_each(|partition| process(server, partition, done..each, records)));
             }
         });
         done = each;
-        let measure = |line: &str| measure(program, &server, line);
-        let plain_s: f64 =
-            ["orders", "invoices"].map(|topic| measure(&format!("consume {topic} --json")).0).iter().sum();
-        figure(&format!("{} transactions, consume --json", each * PRODUCERS), &format!("{plain_s:.2} s"));
-        for line in ["group audit billing", "group audit billing --match key"] {
-            let (seconds, mib) = measure(line);
-            figure(line, &format!("{seconds:.2} s, {:.1} times as long, {mib} MiB", seconds / plain_s));
+        for (results, code) in [("invoices", 0), ("empty", 1)] {
+            let before = fetched();
+            let plain_s: f64 = ["orders", results]
+                .map(|topic| measure(program, &server, &format!("consume {topic} --json"), 0).0)
+                .iter()
+                .sum();
+            let between = fetched();
+            figure(
+                &format!("{} inputs, consume --json of orders and {results}", each * PARTITIONS * records),
+                &format!("{plain_s:.2} s"),
+            );
+            let line = format!("group audit billing --match key --results {results}");
+            let (seconds, mib) = measure(program, &server, &line, code);
+            let bytes = (fetched() - between) / (between - before);
+            figure(
+                &line,
+                &format!(
+                    "{seconds:.2} s, {:.2} times as long, {bytes:.2} times the bytes, {mib} MiB",
+                    seconds / plain_s
+                ),
+            );
         }
     }
 }
 
-/// Returns the seconds and the peak memory in MiB of a command that must succeed.
-fn measure(program: &Path, server: &Server, line: &str) -> (f64, u64) {
+/// Returns the seconds and the peak memory in MiB of a command that must end with this code.
+fn measure(program: &Path, server: &Server, line: &str, code: i32) -> (f64, u64) {
     let began = now();
     let mut command = Command::new("/usr/bin/time");
     command
@@ -49,7 +76,7 @@ fn measure(program: &Path, server: &Server, line: &str) -> (f64, u64) {
         .args(["--bootstrap", &server.address().to_string()]);
     let ended = command.stdout(Stdio::null()).output().expect("GNU time");
     let said = String::from_utf8_lossy(&ended.stderr);
-    assert!(ended.status.success(), "{line}: {said}");
+    assert_eq!(ended.status.code(), Some(code), "{line}: {said}");
     (began.elapsed().as_secs_f64(), said.lines().last().unwrap().parse::<u64>().unwrap() >> 10)
 }
 

@@ -56,8 +56,8 @@ fn main() {
     let time = Duration::from_secs_f64(number(&mut words, "--seconds", seconds));
     let connections = number(&mut words, "--connections", connections);
     let minutes = number(&mut words, "--minutes", 30);
-    let transactions = number(&mut words, "--transactions", 1_000_000);
-    let records = number(&mut words, "--records", 1);
+    let transactions = number(&mut words, "--transactions", 100_000);
+    let records = number(&mut words, "--records", 100);
     let groups = number(&mut words, "--groups", 1_000);
     let scale = scale::Scale { partitions: fill.partitions, groups, connections: connections as usize };
     let before = option::<PathBuf>(&mut words, "--before").map(|old| old.canonicalize().expect("the older program"));
