@@ -1,6 +1,7 @@
 """A broker or a cluster, the programs that run against it, and the comparison of an audit with their output."""
 
 import json
+import socket
 import subprocess
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
@@ -9,16 +10,37 @@ from typing import Any
 
 from checks import CheckFailed, until
 from confluent_kafka import Consumer, TopicPartition
-from launch import ENVIRONMENT, Broker, Process
+from harness.toolchains import CONFORMANCE
+from launch import ENVIRONMENT, Broker, Process, reserve_port
 from members import Cluster
 
 Json = dict[str, Any]
 Place = tuple[int, int]
-FINDINGS = ("again", "skipped", "no_result")
+
+
+class Kafka(Process):
+    """A fresh node of Apache Kafka, which has no history."""
+
+    admin_address = ""
+
+    def __init__(self, folder: Path) -> None:
+        self.port = reserve_port()
+        self.address = f"127.0.0.1:{self.port}"
+        ports = {"CONTROLLER_PORT": str(reserve_port()), "OWN_PORT": str(reserve_port()), "UNPROXIED": "1"}
+        command = [CONFORMANCE / "lib/kafka", str(self.port), folder / "kafka"]
+        super().__init__(command, folder / "kafka.log", ENVIRONMENT | ports)
+
+    def start(self) -> None:
+        def listens() -> bool:
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", self.port)) == 0
+
+        self.spawn()
+        until("Kafka listens", listens, 600)
 
 
 class Stage:
-    def __init__(self, program: str, servers: Broker | Cluster, folder: Path) -> None:
+    def __init__(self, program: str, servers: Broker | Cluster | Kafka, folder: Path) -> None:
         self.program, self.servers, self.folder = program, servers, folder
         members = servers.members if isinstance(servers, Cluster) else [servers]
         self.address = ",".join(member.address for member in members)
@@ -42,9 +64,12 @@ class Stage:
         lines = "\n".join(map(json.dumps, records))
         self.output("produce", topic, "--json", "--transactional-id", "input", "--timeout", "60s", text=lines)
 
-    def records(self, topic: str) -> dict[Place, Json]:
+    def read(self, topic: str) -> dict[Place, Json]:
         records = map(json.loads, self.output("consume", topic, "--json", "--timeout", "60s").splitlines())
-        self.seen.setdefault(topic, {}).update({(it["partition"], it["offset"]): it for it in records})
+        return {(it["partition"], it["offset"]): it for it in records}
+
+    def records(self, topic: str) -> dict[Place, Json]:
+        self.seen.setdefault(topic, {}).update(self.read(topic))
         return self.seen[topic]
 
     def committed(self, group: str, topic: str) -> dict[int, int]:
@@ -106,13 +131,13 @@ class Stage:
         return report
 
     def hit(self, group: str, source: str, sinks: Iterable[str], name: Callable[[Json], object]) -> set[Place]:
-        """Returns the inputs that the group has passed, and that have not one result."""
+        """Returns the inputs that have several results, or that the group has passed without one."""
         counts = Counter(name(result) for sink in sinks for result in self.records(sink).values())
         committed = self.committed(group, source)
         inputs = self.records(source).items()
-        return {place for place, record in inputs if place[1] < committed[place[0]] and counts[name(record)] != 1}
+        return {at for at, record in inputs if not (at[1] < committed[at[0]]) <= counts[name(record)] <= 1}
 
-    def findings(self, report: Json, topic: str) -> set[Place]:
-        rows = [row for row in report["ranges"] if row["topic"] == topic and row["verdict"] in FINDINGS]
-        spans = [(row["partition"], range(row["first_offset"], row["last_offset"] + 1)) for row in rows]
-        return {(index, offset) for index, offsets in spans for offset in offsets} & self.records(topic).keys()
+    def findings(self, report: Json) -> set[Place]:
+        """Returns the inputs of the ids that do not balance."""
+        places = (place.split(":") for finding in report["findings"] if finding["id"] for place in finding["inputs"])
+        return {(int(partition), int(offset)) for _, partition, offset in places}

@@ -1,7 +1,8 @@
 """Compares `oncelog group audit` with the truth, which the programs' own output gives.
 
 The programs of the suite `applications`, a Streams aggregation and a pipeline go through aborts, kills, rebalances,
-resets and retention, on a node and in a cluster. Each audit prints a line with `audited`, which `-rP` shows.
+resets and retention, on a node and in a cluster. Services of five frameworks lose one order and pay another twice, also
+against Apache Kafka. Each audit prints a line with `audited`, which `-rP` shows.
 """
 
 import json
@@ -11,8 +12,8 @@ from collections import Counter
 
 import pytest
 from applications.test_applications import PROGRAMS, command_of, programs  # noqa: F401 - command_of is a fixture
-from audit.stage import Stage
-from harness.toolchains import CONFORMANCE
+from audit.stage import Kafka, Stage
+from harness.toolchains import CACHE, CONFORMANCE, shell
 from launch import ENVIRONMENT, Broker, reserve_port
 from members import Cluster
 
@@ -31,6 +32,8 @@ LOSSY = ("back", "forward", "retention")
 def stage(request, program, tmp_path):
     if request.param == "node":
         servers = Broker([program], tmp_path / "broker", tmp_path / "broker.log", SETTINGS)
+    elif request.param == "kafka":
+        servers = Kafka(tmp_path)
     else:
         settings = [*request.getfixturevalue("database").settings(tmp_path / "bucket"), *SETTINGS]
         servers = Cluster(program, tmp_path / "broker", settings, ENVIRONMENT)
@@ -40,17 +43,15 @@ def stage(request, program, tmp_path):
     return Stage(program, servers, tmp_path)
 
 
-def check(stage, group, is_right, must_verify=True):
-    report = stage.audit(group)
-    doubts = {row["why"] for row in report["ranges"] if row["verdict"] in ("unverified", "not_on_record")}
-    print("audited", "right" if is_right else "wrong", report["exit_code"], group, *doubts)
-    allowed = (1, 3) if not is_right else (0,) if must_verify else (0, 3)
-    assert report["exit_code"] in allowed, json.dumps(report, indent=1)
-
-
-def check_matched(stage, group, source, match, hit):
-    report = stage.audit(group, "--match", match)
-    assert stage.findings(report, source) == hit, json.dumps(report, indent=1)
+def check(stage, group, source, hit, *rule):
+    """The findings must be exactly the inputs that were hit. Only deletion may leave a doubt."""
+    report = stage.audit(group, *rule)
+    print("audited", "wrong" if hit else "right", report["exit_code"], group, *rule, *report["doubts"])
+    kept = stage.read(source).keys()
+    is_whole = kept == stage.records(source).keys()
+    allowed = (1, 3) if hit else (0,) if is_whole else (0, 3)
+    assert report["exit_code"] in allowed and stage.findings(report) == hit & kept, json.dumps(report, indent=1)
+    return report
 
 
 # The history does not show the group protocol, so each program runs with one. These go on after their first input.
@@ -88,21 +89,10 @@ def test_application(stage, command_of, name, mishap):  # noqa: F811
     drive = [sys.executable, "-B", PROGRAMS / "drive.py", name, *command]
     subprocess.run(drive, cwd=stage.folder, env=stage.environment | environment, check=True)
 
-    # Streams deletes the records of its repartition topic, and the others can end without an offset where they aborted.
-    must_verify = not name.startswith("streams") and not name.endswith(("one-exits", "wrong"))
-
     def compare():
         hit = stage.hit(group, source, sinks, lambda record: record["value"])
-        # A program that commits the wrong offset repeats input without an abort or a reset, which only matching shows.
-        if "no-plus-one" not in name:
-            check(stage, group, not hit, must_verify)
-        if name.startswith("streams"):
-            # Whether its results are still there to be matched depends on when Streams purges them.
-            report = stage.audit(group, "--match", "key")
-            assert stage.findings(report, source) <= hit and (report["exit_code"] or not hit), report
-        # The poison record shares its key with another.
-        elif "poison" not in name:
-            check_matched(stage, group, source, "key", hit)
+        # The poison record shares its key with another, and the counts of that key still balance.
+        check(stage, group, source, hit, "--match", "key", "--results", ",".join(sinks), "--within", "0")
         return hit
 
     if max(stage.committed(group, source).values()) < 0:
@@ -143,7 +133,9 @@ def test_aggregation(stage, toolchains, mishap):
         stage.await_end("totals", "orders")
         totals = {it["key"]: int(it["value"]) for _, it in sorted(stage.records("totals").items())}
         is_right = totals == Counter(it["key"] for it in stage.records("orders").values())
-        check(stage, "totals", is_right, must_verify=False)
+        assert stage.audit("totals", "--offsets-only")["exit_code"] in ((0,) if is_right else (1, 3))
+        if is_right:
+            check(stage, "totals", "orders", set(), "--match", "key", "--results", "totals", "--expect", "some")
         return is_right
 
     feed()
@@ -212,10 +204,57 @@ def test_pipeline(stage, mishap):
         inputs = Counter(json.loads(it["value"])["id"] for it in stage.records(source).values())
         places = stage.records(source).items()
         hits[group] = {at for at, it in places if results[number := json.loads(it["value"])["id"]] != inputs[number]}
-        # Without an abort, input that is dropped or doubled looks like the work of a filter or a fan-out.
-        if group == "payments" or mishap not in ("drop", "double"):
-            # Deleted records cannot settle an abort that had no results, as after a kill.
-            check(stage, group, not hits[group], must_verify=group == "ledger" or mishap != "harmless-retention")
         for match in ("trace", "id"):
-            check_matched(stage, group, source, match, hits[group])
+            check(stage, group, source, hits[group], "--match", match)
     assert bool(hits["payments"] | hits["ledger"]) == (mishap not in ("none", "harmless-retention"))
+
+
+def billing(framework, toolchains):
+    """Returns the command of the service, which writes as many payments as an order's field `trouble` asks for."""
+    if framework == "spring":
+        return [*toolchains.java("audit/spring", HERE / "spring", "spring"), "conformance.SpringBilling"]
+    if framework == "streams":
+        return [*toolchains.java("audit/streams", HERE / "java", "streams"), "conformance.StreamsBilling", "state"]
+    if framework == "parallel":
+        script = 'jars "$1/lib" "$2/pom.xml"; compile "$1/classes" "$1/lib" "$2"; printf "%s\\n" "${java[@]}"'
+        place = CACHE / "audit/parallel"
+        java = shell(script, place, HERE / "parallel")
+        return [*java, "-cp", f"{place}/classes:{place}/lib/*", "conformance.ParallelBilling"]
+    requirements = CONFORMANCE / "clients/last-tombstone/requirements.txt"
+    [python] = shell('CACHE=$1; python_environment "$2"; echo "$python"', CACHE / "last-tombstone", requirements)
+    return [python, "-B", HERE / f"{framework}_billing.py"]
+
+
+FRAMEWORKS = ("spring", "parallel", "streams", "quix", "faust")
+
+
+@pytest.mark.parametrize(
+    ("stage", "framework"),
+    [*((place, framework) for place in ("node", "cluster") for framework in FRAMEWORKS), ("kafka", "spring")],
+    indirect=["stage"],
+)
+def test_framework(stage, toolchains, framework):
+    for topic in ("orders", "payments", "mails"):
+        stage.output("topic", "create", topic, "--partitions", "3", "--timeout", "60s")
+    rule = ["--match", "id", "--results", "payments"]
+    rule += {"spring": ["--where", "kind=card"], "faust": ["--within", "5s"]}.get(framework, [])
+    numbers = iter(range(1_000))
+
+    def work(*troubles):
+        orders = [{"id": next(numbers), "kind": kind, "trouble": ""} for kind in ("card", "card", "gift") * 20]
+        for order, trouble in zip(orders[30:], troubles, strict=False):
+            order["trouble"] = trouble
+        stage.feed("orders", ({"key": f"o-{order['id']}", "value": order} for order in orders))
+        # An audit beside the running service must find nothing that is not planted.
+        early = stage.run("group", "audit", "billing", "--inputs", "orders", *rule)
+        assert troubles or early.returncode in (0, 3), early
+        stage.await_end("billing", "orders")
+        values = {place: json.loads(record["value"]) for place, record in stage.records("orders").items()}
+        hit = {place for place, order in values.items() if order["trouble"]}
+        return check(stage, "billing", "orders", hit, *rule)["totals"]
+
+    stage.start(framework, billing(framework, toolchains))
+    assert work() == work() == {}
+    assert work("drop", "double") == {"missing": 1, "extra": 1}
+    if framework == "spring":
+        check(stage, "billing", "orders", set(), "--match", "key", "--results", "mails")
