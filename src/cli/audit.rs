@@ -13,16 +13,17 @@ use oncelog_clock::Clock;
 use oncelog_config::{ConfigFlags, SchemaRegistry};
 use oncelog_engine::history::READER_CLIENT_ID;
 use oncelog_lineage::audit::{
-    self, AuditFinding, AuditQuestion, AuditReport, AuditRule, AuditVerdict, ExpectedResults, IdMatch, RepairCounts,
+    self, AuditFinding, AuditQuestion, AuditReport, AuditRule, ExpectedResults, FindingVerdict, IdMatch, RepairCounts,
+    RepairScope,
 };
-use oncelog_lineage::{LineageCaller, LineageError, LineageLimits, LineageReader};
+use oncelog_lineage::{LineageCaller, LineageError, LineageReader, LineageSpaceLimits};
 use oncelog_payload::{FieldCondition, RegistryClient};
 use oncelog_tools::progress::ProgressLine;
 
 use super::broker::{BrokerArgs, block_on};
 use super::consume::output::{Registered, SCHEMA_CACHE_BYTES};
 use super::names::GroupName;
-use super::table::{escape, json, table, warn};
+use super::table::{escape, json, table, warn, word};
 use super::values;
 
 const MEMORY_BYTES: usize = 96 << 20;
@@ -78,9 +79,10 @@ pub(crate) struct Audit {
     /// Check no rule, but only that no reset and no deletion has skipped or repeated input, as for an aggregation
     #[arg(long, conflicts_with_all = ["matching", "results"])]
     offsets_only: bool,
-    /// Print only the inputs whose results are missing, as copies for `oncelog produce TOPIC --json`
-    #[arg(long, requires = "matching")]
-    missing: bool,
+    /// Print only the inputs whose results are missing, as copies for `oncelog produce TOPIC --json`; --missing=TOPIC
+    /// chooses among several input topics
+    #[arg(long, value_name = "TOPIC", requires = "matching", num_args = 0..=1, require_equals = true)]
+    missing: Option<Option<String>>,
     /// With --missing, print the copies although other groups read the topic, and will get them too
     #[arg(long, requires = "missing")]
     allow_other_groups: bool,
@@ -133,7 +135,7 @@ impl Audit {
             ..AuditQuestion::new(&self.name, self.rule.rule())
         };
         let registry = find_registry(self.schema_registry.as_deref(), flags)?;
-        if self.missing {
+        if self.missing.is_some() {
             return Ok((String::new(), self.print_missing(broker, registry.as_ref(), &question)?));
         }
         let report = ask(broker, registry.as_ref(), "auditing", async |reader, caller| {
@@ -158,12 +160,18 @@ impl Audit {
             written = out.write_all(line);
             if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         };
-        let (report, RepairCounts { printed, waiting, ambiguous }) =
+        let topic = self.missing.as_ref().and_then(Option::as_deref);
+        let scope = RepairScope { topic, allows_other_groups: self.allow_other_groups };
+        let (report, RepairCounts { printed, waiting, ambiguous, other_topics }) =
             ask(broker, registry, "auditing", async |reader, caller| {
-                audit::missing_inputs(reader, question, caller, self.allow_other_groups, &mut print).await
+                audit::missing_inputs(reader, question, caller, scope, &mut print).await
             })?;
         written.and_then(|()| out.flush()).map_err(|error| format!("cannot write to standard output: {error}"))?;
         warn(&format!("missing inputs that are printed: {printed}"));
+        report.summary.first().filter(|_| report.since_unix_ms.is_some()).into_iter().for_each(|window| warn(window));
+        if printed > 0 && !other_topics.is_empty() {
+            warn(&format!("the group also writes {other_topics:?}, where a copy may get a second result"));
+        }
         if waiting > 0 {
             warn(&format!("left out, because their copies are waiting: {waiting}"));
         }
@@ -173,7 +181,7 @@ impl Audit {
             ));
         }
         let is_sure = report.doubts.is_empty()
-            && !report.totals.keys().any(|it| matches!(it, AuditVerdict::Unverified | AuditVerdict::Skipped));
+            && !report.totals.keys().any(|it| matches!(it, FindingVerdict::Unverified | FindingVerdict::Skipped));
         if !is_sure {
             warn("more may be missing: the audit without --missing lists what is deleted or unverified");
         }
@@ -213,7 +221,8 @@ pub(super) fn lineage_reader(
 ) -> Result<LineageReader, String> {
     let registry =
         registry.map(|settings| RegistryClient::new(settings, SCHEMA_CACHE_BYTES).map(Arc::new)).transpose()?;
-    let limits = LineageLimits { memory_bytes: MEMORY_BYTES, spill_dir: std::env::temp_dir(), spill_bytes: u64::MAX };
+    let limits =
+        LineageSpaceLimits { memory_bytes: MEMORY_BYTES, spill_dir: std::env::temp_dir(), spill_bytes: u64::MAX };
     Ok(LineageReader::new(cluster, registry.as_ref(), limits))
 }
 
@@ -251,9 +260,9 @@ pub(super) fn ask<T>(
 }
 
 pub(super) fn finding_cells(AuditFinding { verdict, id, inputs, results, why, .. }: &AuditFinding) -> Vec<String> {
-    let is_about_results = *verdict == AuditVerdict::Extra && !results.is_empty() || inputs.is_empty();
+    let is_about_results = *verdict == FindingVerdict::Extra && !results.is_empty() || inputs.is_empty();
     let places = if is_about_results { results } else { inputs }.join(",");
-    [verdict.word(), id.as_deref().unwrap_or("-"), if places.is_empty() { "-" } else { &places }, why]
+    [&*word(verdict), id.as_deref().unwrap_or("-"), if places.is_empty() { "-" } else { &places }, why]
         .map(escape)
         .into()
 }

@@ -51,6 +51,11 @@ pub(super) fn json(output: &impl Serialize) -> Result<String, String> {
     Ok(escaped)
 }
 
+/// Returns the name that a variant has in JSON, with blanks between its words.
+pub(super) fn word(variant: impl Serialize) -> String {
+    serde_json::json!(variant).as_str().unwrap_or_default().replace('_', " ")
+}
+
 /// Reports a completed action as a sentence or as JSON.
 pub(super) fn done(as_json: bool, done: &impl Serialize, sentence: &str) -> Result<String, String> {
     if as_json { json(done) } else { Ok(format!("{sentence}\n")) }

@@ -4,11 +4,11 @@ use clap::Args;
 
 use oncelog_config::ConfigFlags;
 use oncelog_engine::RecordLocation;
-use oncelog_lineage::trace::{self, RecordTrace, TraceHop, TraceRule, TracedRecord};
+use oncelog_lineage::trace::{self, HopOutcome, RecordTrace, TraceHop, TraceRule, TracedRecord};
 
 use super::audit::{RuleArgs, ask, find_registry};
 use super::broker::BrokerArgs;
-use super::table::{escape, instant, json, warn};
+use super::table::{escape, instant, json, warn, word};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]
@@ -69,8 +69,17 @@ impl Trace {
         } else if count > ways.len() as u64 {
             warn(&format!("{count} records have this key, and these are the latest {}", ways.len()));
         }
+        if rule.rule.matching.is_none() && ways.iter().any(|way| has_passed(&way.record)) {
+            warn(
+                "to learn which results are a record's own, or that one is missing, give a rule such as --match order_id",
+            );
+        }
         if self.json { json(&ways) } else { Ok(ways.iter().map(text).collect::<Vec<_>>().join("\n")) }
     }
+}
+
+fn has_passed(record: &TracedRecord) -> bool {
+    record.hops.iter().any(|hop| hop.outcome == HopOutcome::Passed || hop.records.iter().any(has_passed))
 }
 
 fn text(RecordTrace { record, notes }: &RecordTrace) -> String {
@@ -100,5 +109,5 @@ fn describe(hop: &TraceHop) -> String {
     let id = hop.transactional_id.as_deref().unwrap_or_default();
     let transaction =
         hop.transaction.zip(hop.at_unix_ms).map(|(number, ms)| format!(" in {number} ({id}, {})", instant(ms)));
-    format!("{group}{}{}: {}", hop.outcome.word(), transaction.unwrap_or_default(), hop.why)
+    format!("{group}{}{}: {}", word(hop.outcome), transaction.unwrap_or_default(), hop.why)
 }

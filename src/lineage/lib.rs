@@ -17,7 +17,7 @@ use oncelog_client::history::HistoryError;
 use oncelog_engine::access::ResourceType;
 use oncelog_engine::history::{OffsetMoveCause, OffsetMoveRecord};
 
-pub use reader::{LineageLimits, LineageReader};
+pub use reader::{LineageReader, LineageSpaceLimits};
 
 #[derive(Debug, thiserror::Error)]
 pub enum LineageError {

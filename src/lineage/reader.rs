@@ -27,7 +27,7 @@ pub(crate) type VisitRecord<'a> = dyn FnMut(&BatchHeader, &ShownRecord<'_>) -> C
 
 /// What one audit or trace may use.
 #[derive(Debug, Clone)]
-pub struct LineageLimits {
+pub struct LineageSpaceLimits {
     pub memory_bytes: usize,
     /// Where an audit sorts the ids that do not fit into memory. Its files have no names.
     pub spill_dir: PathBuf,
@@ -88,8 +88,9 @@ pub(crate) struct PartitionScan<'a> {
     pub(crate) unused: Option<&'a UnusedOffsets>,
     /// Where the last hole ends.
     pub(crate) hole_end: Option<Offset>,
-    /// The timestamp of the first record after the last hole, or of the first record at all.
+    /// The highest timestamp among the first eight records after the last hole, or of the scan. One record may be a late event.
     pub(crate) whole_from_ms: Option<i64>,
+    dated_records: u8,
     hides_aborted: Option<bool>,
 }
 
@@ -101,14 +102,14 @@ impl<'a> PartitionScan<'a> {
 
 pub struct LineageReader {
     pub(crate) cluster: ClusterClient,
-    pub(crate) limits: LineageLimits,
+    pub(crate) limits: LineageSpaceLimits,
     spans: OffsetSpanReader,
     decoder: SchemaDecoder,
 }
 
 impl LineageReader {
     /// Connect with the client id of the history's readers, and call this within the runtime.
-    pub fn new(cluster: ClusterClient, registry: Option<&Arc<RegistryClient>>, limits: LineageLimits) -> Self {
+    pub fn new(cluster: ClusterClient, registry: Option<&Arc<RegistryClient>>, limits: LineageSpaceLimits) -> Self {
         let spans = OffsetSpanReader::new(limits.memory_bytes / 8);
         Self { cluster, limits, spans, decoder: SchemaDecoder::new(registry, REGISTRY_PATIENCE) }
     }
@@ -191,7 +192,8 @@ impl LineageReader {
                     self.skip_to(record.offset, read, scan).await?;
                 }
                 scan.left.start = record.offset + 1;
-                scan.whole_from_ms.get_or_insert(record.timestamp);
+                scan.dated_records = scan.whole_from_ms.map_or(1, |_| scan.dated_records.saturating_add(1));
+                scan.whole_from_ms = scan.whole_from_ms.max(Some(record.timestamp).filter(|_| scan.dated_records <= 8));
                 if visit(&header, &self.show(&scan.part.topic, &record, scan.decoded).await).is_break() {
                     return Ok(ControlFlow::Break(None));
                 }

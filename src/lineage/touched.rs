@@ -10,7 +10,7 @@ use crate::reader::{LineageReader, UnreadCause};
 use crate::{LineageCaller, LineageError};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TouchedRecords {
+pub enum InputsOrResults {
     Inputs,
     Results,
 }
@@ -26,12 +26,12 @@ pub trait RecordTaker {
 fn ranges<'a>(
     entry: &'a HistoryEntry,
     selection: &HistorySelection,
-    touched: TouchedRecords,
+    touched: InputsOrResults,
 ) -> Vec<WantedOffsets<'a>> {
     let mut all: Vec<WantedOffsets<'a>> =
-        WantedOffsets::written(entry).filter(|_| touched == TouchedRecords::Results).collect();
+        WantedOffsets::written(entry).filter(|_| touched == InputsOrResults::Results).collect();
     let is_read = |(group, spans): &(&String, &TopicSpans)| {
-        touched == TouchedRecords::Inputs && selection.matches_offsets(group, spans)
+        touched == InputsOrResults::Inputs && selection.matches_offsets(group, spans)
     };
     for (topic, spans) in entry.read.iter().filter(is_read).flat_map(|(_, spans)| spans) {
         let topic_id = entry.topic_ids.get(topic).map_or("", String::as_str);
@@ -48,7 +48,7 @@ fn ranges<'a>(
 pub async fn records(
     reader: &mut LineageReader,
     selection: &HistorySelection,
-    touched: TouchedRecords,
+    touched: InputsOrResults,
     taker: &mut dyn RecordTaker,
     caller: &LineageCaller<'_>,
 ) -> Result<(), LineageError> {
@@ -69,8 +69,7 @@ pub async fn records(
         caller.tell(number, &numbers);
         match record {
             HistoryRecord::Entry(entry) if selection.matches(&entry) => {
-                let source = Selected { number, entry: &entry, selection, touched };
-                if source.pass_on(reader, &history, taker).await?.is_break() {
+                if pass_on(reader, &history, (number, &entry), selection, touched, taker).await?.is_break() {
                     return Ok(());
                 }
             }
@@ -86,50 +85,42 @@ pub async fn records(
     Ok(())
 }
 
-struct Selected<'a> {
-    number: i64,
-    entry: &'a HistoryEntry,
-    selection: &'a HistorySelection,
-    touched: TouchedRecords,
-}
-
-impl Selected<'_> {
-    async fn pass_on(
-        &self,
-        reader: &mut LineageReader,
-        history: &HistoryReader,
-        taker: &mut dyn RecordTaker,
-    ) -> Result<ControlFlow<()>, LineageError> {
-        let &Self { number, entry, selection, touched } = self;
-        if entry.cut || touched == TouchedRecords::Results && UnreadCause::of_results(entry).is_some() {
-            taker.doubt(&format!("the entry of transaction {number} does not name all its records"));
+async fn pass_on(
+    reader: &mut LineageReader,
+    history: &HistoryReader,
+    (number, entry): (i64, &HistoryEntry),
+    selection: &HistorySelection,
+    touched: InputsOrResults,
+    taker: &mut dyn RecordTaker,
+) -> Result<ControlFlow<()>, LineageError> {
+    if entry.cut || touched == InputsOrResults::Results && UnreadCause::of_results(entry).is_some() {
+        taker.doubt(&format!("the entry of transaction {number} does not name all its records"));
+    }
+    for range in ranges(entry, selection, touched) {
+        let next = std::iter::once(entry).chain(history.ahead().filter(|entry| selection.matches(entry)));
+        let upcoming = next.flat_map(|entry| ranges(entry, selection, touched));
+        let mut flow = ControlFlow::Continue(());
+        let missing = reader
+            .read_span(&range, upcoming, &mut |_, record| {
+                flow = taker.take(entry, &range, record);
+                flow
+            })
+            .await?;
+        if flow.is_break() {
+            return Ok(flow);
         }
-        for range in ranges(entry, selection, touched) {
-            let next = std::iter::once(entry).chain(history.ahead().filter(|entry| selection.matches(entry)));
-            let upcoming = next.flat_map(|entry| ranges(entry, selection, touched));
-            let mut flow = ControlFlow::Continue(());
-            let missing = reader
-                .read_span(&range, upcoming, &mut |_, record| {
-                    flow = taker.take(entry, &range, record);
-                    flow
-                })
-                .await?;
-            if flow.is_break() {
-                return Ok(flow);
-            }
-            let place = || format!("{}-{}", range.topic, range.partition);
-            let mut spans = entry.read.values().filter_map(|spans| spans.get(range.topic)).flatten();
-            if touched == TouchedRecords::Inputs
-                && spans.any(|span| span.partition == range.partition && span.first.is_none())
-            {
-                taker.doubt(&format!(
+        let place = || format!("{}-{}", range.topic, range.partition);
+        let mut spans = entry.read.values().filter_map(|spans| spans.get(range.topic)).flatten();
+        if touched == InputsOrResults::Inputs
+            && spans.any(|span| span.partition == range.partition && span.first.is_none())
+        {
+            taker.doubt(&format!(
                     "transaction {number} has no known start in {}, so the records are those from the partition's beginning",
                     place()
                 ));
-            } else if let Some(cause) = missing {
-                taker.doubt(&format!("records of transaction {number} in {} {}", place(), cause.predicate()));
-            }
+        } else if let Some(cause) = missing {
+            taker.doubt(&format!("records of transaction {number} in {} {}", place(), cause.predicate()));
         }
-        Ok(ControlFlow::Continue(()))
     }
+    Ok(ControlFlow::Continue(()))
 }

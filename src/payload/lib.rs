@@ -28,7 +28,7 @@ use std::time::Duration;
 
 pub use encode::SchemaEncoder;
 pub use field_path::FieldPath;
-pub use record_id::IdSource;
+pub use record_id::{IdSource, comparable};
 pub use registry::RegistryClient;
 use registry::{Failure, Found};
 use schema::{Parts, Purpose, Schema, SchemaSource};

@@ -1,5 +1,6 @@
 //! What identifies an item in a record. An audit counts the inputs and the results that have the same id.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 
@@ -113,11 +114,23 @@ fn json_of<'a>(stored: Option<&'a [u8]>, framed: Option<&'a SchemaFramed>) -> &'
 
 fn visit_bytes(bytes: Option<&[u8]>, each: &mut dyn FnMut(&[u8])) {
     let Some(bytes) = bytes else { return };
-    let is_binary = || str::from_utf8(bytes).is_err() || bytes.iter().any(u8::is_ascii_control);
-    match java_number(bytes).filter(|_| is_binary()) {
+    match java_number(bytes).filter(|_| is_binary(bytes)) {
         Some(number) => each(number.to_string().as_bytes()),
         None => each(bytes),
     }
+}
+
+fn is_binary(bytes: &[u8]) -> bool {
+    str::from_utf8(bytes).is_err() || bytes.iter().any(u8::is_ascii_control)
+}
+
+/// The bytes of some large numbers read as text, and a key that has them is taken for that. This gives such a number the same
+/// id. Use it for all ids if one side has keys or headers, and the other does not.
+pub fn comparable(id: &[u8]) -> Cow<'_, [u8]> {
+    let number = str::from_utf8(id).ok().and_then(|text| text.parse::<i64>().ok());
+    let bytes = number
+        .map(|long| i32::try_from(long).map_or_else(|_| long.to_be_bytes().to_vec(), |int| int.to_be_bytes().to_vec()));
+    bytes.filter(|bytes| !is_binary(bytes)).map_or(id.into(), Cow::Owned)
 }
 
 /// Java's serializers write an Integer as four bytes, and a Long as eight.
@@ -184,6 +197,14 @@ mod tests {
         let shown = ShownRecord { record: &record, key: None, value: None };
         source.parse::<IdSource>().unwrap().visit(&shown, &mut |id| all.push(String::from_utf8_lossy(id).into_owned()));
         all
+    }
+
+    #[test]
+    fn a_number_whose_bytes_read_as_text_equals_its_key() {
+        for key in [&b"AL4<"[..], b"AL4<AL4<", &(-7_i32).to_be_bytes(), &7_i64.to_be_bytes()] {
+            let [of_key] = &ids("key", key, "")[..] else { panic!() };
+            assert_eq!(comparable(of_key.as_bytes()), comparable(java_number(key).unwrap().to_string().as_bytes()));
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use oncelog_config::Config;
 use oncelog_engine::access::Principal;
 use oncelog_engine::history::READER_CLIENT_ID;
 use oncelog_engine::probe::{ProbeVerdict, SentOffset};
-use oncelog_lineage::audit::{self, AuditFinding, AuditQuestion, AuditRule, ProbedAbort, ProbedOutcome};
+use oncelog_lineage::audit::{self, AuditFinding, AuditQuestion, AuditRule, ChaosAbort};
 use oncelog_lineage::{LineageCaller, LineageError, LineageReader};
 use oncelog_server::RunningBroker;
 
@@ -32,9 +32,10 @@ pub(super) async fn report(running: &RunningBroker, config: &Config, rule: &Audi
             .map_err(|failure| failure.to_string())?;
         let mut reader = lineage_reader(cluster, config.console.registry.as_ref())?;
         let mut has_failed = false;
-        for abort in &aborts {
-            let (lines, is_finding) =
-                check(&mut reader, abort, rule).await.unwrap_or_else(|failure| (vec![failure.to_string()], false));
+        for (abort, has_stopped) in &aborts {
+            let (lines, is_finding) = check(&mut reader, abort, *has_stopped, rule)
+                .await
+                .unwrap_or_else(|failure| (vec![failure.to_string()], false));
             lines.iter().for_each(|line| warn(&format!("audit: group {:?}: {line}", abort.group)));
             has_failed |= is_finding || !lines.is_empty() && !allows_untested;
         }
@@ -48,7 +49,8 @@ pub(super) async fn report(running: &RunningBroker, config: &Config, rule: &Audi
 }
 
 /// The probe has refused the commits of a group that it calls `skipped`, so its offsets are not the program's.
-fn probed_aborts(running: &RunningBroker) -> Vec<ProbedAbort> {
+/// Each abort comes with whether the group has neither read that input again nor sent any offset since.
+fn probed_aborts(running: &RunningBroker) -> Vec<(ChaosAbort, bool)> {
     let Some(probe) = running.broker.faults().and_then(|faults| faults.probe()) else { return Vec::new() };
     let trials =
         probe.open.iter().filter(|(_, trial)| matches!(trial.verdict(), ProbeVerdict::Retried | ProbeVerdict::Stopped));
@@ -56,7 +58,9 @@ fn probed_aborts(running: &RunningBroker) -> Vec<ProbedAbort> {
     let aborts = trials.filter_map(|(group, trial)| {
         let (id, unix_ms) = trial.first_refusal.as_ref()?;
         let inputs = trial.aborted_work().into_iter().map(input).collect();
-        Some(ProbedAbort { group: group.to_string(), transactional_id: id.to_string(), unix_ms: *unix_ms, inputs })
+        let abort =
+            ChaosAbort { group: group.to_string(), transactional_id: id.to_string(), unix_ms: *unix_ms, inputs };
+        Some((abort, trial.verdict() == ProbeVerdict::Stopped && trial.staged.is_empty()))
     });
     aborts.collect()
 }
@@ -64,13 +68,18 @@ fn probed_aborts(running: &RunningBroker) -> Vec<ProbedAbort> {
 /// Returns what is wrong or not shown, and whether that includes a finding.
 async fn check(
     reader: &mut LineageReader,
-    abort: &ProbedAbort,
+    abort: &ChaosAbort,
+    has_stopped: bool,
     rule: &AuditRule,
 ) -> Result<(Vec<String>, bool), LineageError> {
     let lines = |findings: &[AuditFinding]| -> Vec<String> {
         findings.iter().take(SHOWN_FINDINGS).map(|finding| finding_cells(finding).join("  ")).collect()
     };
-    if rule.matching.is_some() {
+    if has_stopped {
+        let why = "it has committed no input since the abort, so the run has not shown that it repeats that work. \
+            Let the tests wait for its results, or give --allow-untested.";
+        return Ok((vec![why.to_owned()], false));
+    } else if rule.matching.is_some() {
         let report =
             audit::audit(reader, &AuditQuestion::new(&abort.group, rule.clone()), &LineageCaller::QUIET).await?;
         let summary =
@@ -78,18 +87,13 @@ async fn check(
         return Ok((lines(&report.findings).into_iter().chain(summary).collect(), report.exit_code == 1));
     }
     Ok(match audit::audit_probed(reader, abort).await? {
-        ProbedOutcome::Checked(rule, findings) if !findings.is_empty() => {
+        Some((rule, findings)) if !findings.is_empty() => {
             let sum = format!(
                 "{} of the aborted inputs did not get one result each, by {rule}. After an abort, seek back to the committed offsets.",
                 findings.len()
             );
             (lines(&findings).into_iter().chain([sum]).collect(), true)
         }
-        ProbedOutcome::Unfinished => {
-            let why = "it has committed no input since the abort, so the run has not shown that it repeats that work. \
-                Let the tests wait for its results, or give --allow-untested.";
-            (vec![why.to_owned()], false)
-        }
-        ProbedOutcome::Checked(..) | ProbedOutcome::NoRule => (Vec::new(), false),
+        Some(_) | None => (Vec::new(), false),
     })
 }

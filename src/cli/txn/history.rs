@@ -19,7 +19,7 @@ use oncelog_config::HostPort;
 use oncelog_engine::history::{
     FenceCause, FencingRecord, HistoryClient, HistoryEntry, OffsetSpan, RecordedAbortCause, RecordedOutcome, TopicSpans,
 };
-use oncelog_lineage::touched::TouchedRecords;
+use oncelog_lineage::touched::InputsOrResults;
 use oncelog_tools::progress::ProgressLine;
 
 use super::whole::RecordArg;
@@ -138,8 +138,8 @@ impl History {
         }
     }
 
-    fn touched(&self) -> Option<TouchedRecords> {
-        self.inputs.then_some(TouchedRecords::Inputs).or(self.results.then_some(TouchedRecords::Results))
+    fn touched(&self) -> Option<InputsOrResults> {
+        self.inputs.then_some(InputsOrResults::Inputs).or(self.results.then_some(InputsOrResults::Results))
     }
 
     /// Returns `None` if the list is wanted. Records come through the Kafka port alone.

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use oncelog_client::history::{HistorySelection, WantedOffsets};
 use oncelog_engine::batch::contents::StoredRecord;
 use oncelog_engine::history::{HistoryEntry, RecordedOutcome};
-use oncelog_lineage::touched::{self, RecordTaker, TouchedRecords};
+use oncelog_lineage::touched::{self, InputsOrResults, RecordTaker};
 use oncelog_payload::ShownRecord;
 use oncelog_payload::json_line::{self, RecordTxn, RecordTxnState};
 
@@ -57,7 +57,7 @@ impl RecordTaker for Printer {
 }
 
 /// Fails after the last record if the output is not exactly what was selected, because it may be sent again.
-pub(super) fn print(broker: &BrokerArgs, selection: &HistorySelection, touched: TouchedRecords) -> Result<(), String> {
+pub(super) fn print(broker: &BrokerArgs, selection: &HistorySelection, touched: InputsOrResults) -> Result<(), String> {
     let out = BufWriter::new(io::stdout().lock());
     let mut printer = Printer { out, line: Vec::new(), written: Ok(()), records: 0, doubts: 0 };
     ask(broker, None, "searching", async |reader, caller| {

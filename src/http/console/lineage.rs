@@ -18,7 +18,7 @@ use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::history::READER_CLIENT_ID;
 use oncelog_lineage::audit::{self, AuditQuestion, AuditRule};
 use oncelog_lineage::trace::{self, TraceRule};
-use oncelog_lineage::{LineageCaller, LineageError, LineageLimits, LineageReader};
+use oncelog_lineage::{LineageCaller, LineageError, LineageReader, LineageSpaceLimits};
 
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
@@ -179,7 +179,7 @@ impl Console {
         let spill_dir = self.ops.config.data_dir.clone();
         let space = rustix::fs::statvfs(&spill_dir).map_err(ApiError::internal)?;
         let spill_bytes = MAX_SPILL_BYTES.min(space.f_bavail.saturating_mul(space.f_frsize) / 16);
-        let limits = LineageLimits { memory_bytes: self.scans.max_decompressed_bytes, spill_dir, spill_bytes };
+        let limits = LineageSpaceLimits { memory_bytes: self.scans.max_decompressed_bytes, spill_dir, spill_bytes };
         let (stream, serving) = self.connect_as(caller)?;
         let asking = async {
             let cluster = ClusterClient::over(stream, READER_CLIENT_ID, REQUEST_TIMEOUT).await?;

@@ -3,8 +3,6 @@
 //! An id that does not balance within the window is a doubt. It becomes a finding only if the records that could explain it
 //! cannot be gone, and `window.rs` says from which offsets that is so.
 
-use std::ops::Range;
-
 use oncelog_engine::Offset;
 
 use super::rule::ExpectedResults;
@@ -17,11 +15,16 @@ pub(super) enum RecordRole {
     Input,
     /// An input that has other ids too.
     SharedInput,
-    /// An input that need not have a result.
+    /// An input outside `--where`.
     Exempt,
+    /// An input that was written after the audited time.
+    LaterInput,
     /// A repair's copy of an input that is still there.
     Copy,
+    /// A copy whose original is deleted. The first of an id stands for that original.
+    OrphanCopy,
     Result,
+    LaterResult,
 }
 
 /// One id of one record.
@@ -40,7 +43,7 @@ pub(super) struct PartitionBounds {
     pub(super) committed: Offset,
     /// Where the time begins that the user has asked about. Deletion can make the window begin later.
     pub(super) asked_from: Offset,
-    pub(super) window: Range<Offset>,
+    pub(super) window_from: Offset,
     /// Results from here to the window are among transactions of both times.
     pub(super) mixed_from: Offset,
     /// The service is known to have been at work from here on.
@@ -76,15 +79,17 @@ pub(super) enum Balance {
     BeforeStart,
     MaybeMissing,
     MaybeExtra,
+    /// It is not known whether its inputs outside `--where` account for the surplus.
+    MaybeExempt,
 }
 
 /// Counts of one side of an id.
 #[derive(Debug, Clone, Copy, Default)]
-struct SideCounts {
-    all: u64,
+pub(super) struct SideCounts {
+    pub(super) all: u64,
     before_window: u64,
     /// The others count only results, and inputs that are passed and must have a result.
-    within: u64,
+    pub(super) within: u64,
     /// Asked about, but before the window.
     at_edge: u64,
     owed: u64,
@@ -94,11 +99,13 @@ struct SideCounts {
 #[derive(Debug, Clone, Default)]
 pub(super) struct IdCounts {
     pub(super) id: Vec<u8>,
-    inputs: SideCounts,
-    results: SideCounts,
+    pub(super) inputs: SideCounts,
+    pub(super) results: SideCounts,
     pub(super) passed: u64,
-    pub(super) waiting_within: u64,
+    pub(super) waiting: u64,
     pub(super) waiting_copies: u64,
+    exempt: u64,
+    orphan_copies: u64,
     /// Results before the window that may belong to an input within it.
     mixed: u64,
     early_and_safe: u64,
@@ -109,10 +116,6 @@ pub(super) struct IdCounts {
 }
 
 impl IdCounts {
-    pub(super) fn of(id: &[u8]) -> Self {
-        Self { id: id.to_vec(), ..Self::default() }
-    }
-
     /// Keeps the memory of the lists.
     pub(super) fn begin(&mut self, id: &[u8]) {
         let Self { id: mut own, mut input_places, mut result_places, mut firsts, .. } = std::mem::take(self);
@@ -121,47 +124,35 @@ impl IdCounts {
         *self = Self { id: own, input_places, result_places, firsts, ..Self::default() };
     }
 
-    pub(super) fn inputs(&self) -> u64 {
-        self.inputs.all
-    }
-
-    pub(super) fn results(&self) -> u64 {
-        self.results.all
-    }
-
-    pub(super) fn passed_within(&self) -> u64 {
-        self.inputs.within
-    }
-
-    pub(super) fn results_within(&self) -> u64 {
-        self.results.within
-    }
-
     pub(super) fn add(&mut self, tally: Tally, bounds: &PartitionBounds) {
         let offset = tally.offset;
         let is_passed = offset < bounds.committed;
-        let is_early = offset < bounds.window.start;
+        let is_early = offset < bounds.window_from;
+        self.orphan_copies += u64::from(tally.role == RecordRole::OrphanCopy);
+        self.exempt += u64::from(tally.role == RecordRole::Exempt);
         let (side, places, is_due) = match tally.role {
-            RecordRole::Copy => {
+            RecordRole::Copy | RecordRole::OrphanCopy if tally.role == RecordRole::Copy || self.orphan_copies > 1 => {
                 self.waiting_copies += u64::from(!is_passed);
                 return;
             }
-            RecordRole::Exempt => (&mut self.inputs, &mut self.input_places, false),
-            RecordRole::Input | RecordRole::SharedInput => {
-                self.passed += u64::from(is_passed);
-                self.waiting_within += u64::from(!is_passed && offset < bounds.window.end);
-                (&mut self.inputs, &mut self.input_places, is_passed && offset < bounds.window.end)
+            RecordRole::Exempt | RecordRole::LaterInput | RecordRole::Copy => {
+                (&mut self.inputs, &mut self.input_places, false)
             }
-            RecordRole::Result => {
+            RecordRole::Input | RecordRole::SharedInput | RecordRole::OrphanCopy => {
+                self.passed += u64::from(is_passed);
+                self.waiting += u64::from(!is_passed);
+                (&mut self.inputs, &mut self.input_places, is_passed)
+            }
+            RecordRole::Result | RecordRole::LaterResult => {
                 self.mixed += u64::from(is_early && offset >= bounds.mixed_from);
                 self.early_and_safe += u64::from(offset < bounds.mixed_from && offset >= bounds.safe_from);
-                (&mut self.results, &mut self.result_places, offset < bounds.window.end)
+                (&mut self.results, &mut self.result_places, true)
             }
         };
         side.all += 1;
         side.before_window += u64::from(is_early);
         if is_due {
-            side.within += u64::from(!is_early);
+            side.within += u64::from(!is_early && tally.role != RecordRole::LaterResult);
             side.at_edge += u64::from(is_early && offset >= bounds.asked_from);
             side.owed += u64::from(offset >= bounds.owed_from);
             side.provable += u64::from(offset >= bounds.owed_from.max(bounds.safe_from));
@@ -201,8 +192,25 @@ impl IdCounts {
             Balance::MaybeMissing
         } else if may_exceed {
             Balance::MaybeExtra
+        } else if terms.expect != ExpectedResults::Some
+            && inputs.within > 0
+            && self.exempt > 0
+            && results.all > inputs.all - self.exempt
+        {
+            Balance::MaybeExempt
         } else {
             Balance::Even
+        }
+    }
+
+    /// Works like [`Self::balance`], but an id outside the window is even only if its counts are.
+    pub(super) fn whole_balance(&self, terms: &CountingTerms) -> Balance {
+        let inputs = SideCounts { before_window: 0, within: self.passed, ..self.inputs };
+        let results = SideCounts { before_window: 0, within: self.results.all, ..self.results };
+        match (self.balance(terms), Self { inputs, results, ..Self::default() }.doubts(terms)) {
+            (Balance::Even, (true, _)) => Balance::MaybeMissing,
+            (Balance::Even, (_, true)) => Balance::MaybeExtra,
+            (balance, _) => balance,
         }
     }
 
@@ -211,7 +219,8 @@ impl IdCounts {
         let Self { inputs, results, .. } = self;
         // A list also has the results of earlier inputs, and of deleted ones.
         let is_asked = inputs.all > inputs.before_window || inputs.all == 0 && !terms.are_inputs_cut;
-        let has_results = results.within > 0 && (!terms.is_listed || is_asked);
+        let has_results = (results.within > 0 || inputs.within > 0 && results.all > results.before_window)
+            && (!terms.is_listed || is_asked);
         if terms.expect == ExpectedResults::Some {
             return (inputs.within > 0 && results.all == 0, has_results && inputs.all == 0);
         }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-use oncelog_engine::Offset;
+use oncelog_engine::{Offset, RecordLocation};
+use oncelog_payload::comparable;
 
 use super::GroupAudit;
 use super::balance::{Balance, CountingTerms, IdCounts, PartitionBounds, RecordRole, Tally};
@@ -25,7 +26,7 @@ pub(super) struct CountedSides {
     pub(super) partitions: Vec<AuditedPartition>,
     pub(super) window: AuditWindow,
     pub(super) totals: CountedTotals,
-    terms: CountingTerms,
+    pub(super) terms: CountingTerms,
     tallies: SortedTallies,
 }
 
@@ -42,11 +43,13 @@ pub(super) struct CountedTotals {
     /// What was read, also outside the window.
     all_passed: u64,
     all_results: u64,
+    /// Whether a list or `--results-where` may have left out every result by mistake.
+    is_selection: bool,
 }
 
 impl CountedTotals {
     pub(super) fn pairs_nothing(&self) -> bool {
-        self.paired_ids == 0 && self.all_passed > 0 && self.all_results > 0
+        self.paired_ids == 0 && self.all_passed > 0 && (self.all_results > 0 || self.is_selection)
     }
 }
 
@@ -62,7 +65,10 @@ impl GroupAudit<'_> {
                 continue;
             }
             let deadline = self.offsets_taken + self.within(&sides);
-            if sides.totals.lacking_ids == 0 || began >= deadline || sides.totals.pairs_nothing() {
+            if sides.totals.lacking_ids == 0
+                || began >= deadline
+                || sides.totals.paired_ids == 0 && sides.totals.all_results > 0
+            {
                 return Ok(sides);
             }
             drop(sides);
@@ -87,7 +93,10 @@ impl GroupAudit<'_> {
         if let Some(list) = self.question.listed_results {
             let mut lines = 0..;
             list(&mut |id| {
-                tallies.add(id, Tally { partition: 0, offset: lines.next().unwrap_or(0), role: RecordRole::Result })
+                tallies.add(
+                    &comparable(id),
+                    Tally { partition: 0, offset: lines.next().unwrap_or(0), role: RecordRole::Result },
+                )
             })?;
             partitions.push(AuditedPartition { side: AuditSide::Results, ..AuditedPartition::default() });
         }
@@ -96,7 +105,7 @@ impl GroupAudit<'_> {
         self.tally(&mut partitions, matching, &mut tallies).await?;
         let window = self.set_bounds(&mut partitions).await?;
         if let Some(list) = partitions.first_mut().filter(|_| self.is_listed()) {
-            list.bounds = PartitionBounds { window: 0..Offset::MAX, ..PartitionBounds::default() };
+            list.bounds = PartitionBounds::default();
         }
         let is_obscure = |side| partitions.iter().any(|one| one.side == side && one.is_obscure());
         let mut inputs = partitions.iter().filter(|one| one.side == AuditSide::Inputs);
@@ -110,8 +119,11 @@ impl GroupAudit<'_> {
             may_lack_results: is_obscure(AuditSide::Results),
             may_lack_inputs,
         };
-        let mut sides =
-            CountedSides { partitions, window, totals: CountedTotals::default(), terms, tallies: tallies.finish()? };
+        let totals = CountedTotals {
+            is_selection: self.is_listed() || !self.rule.result_conditions.is_empty(),
+            ..Default::default()
+        };
+        let mut sides = CountedSides { partitions, window, totals, terms, tallies: tallies.finish()? };
         sides.add_up()?;
         Ok(sides)
     }
@@ -122,24 +134,25 @@ impl CountedSides {
     fn add_up(&mut self) -> Result<(), LineageError> {
         let mut owed_from: Vec<Offset> =
             self.partitions.iter_mut().map(|one| std::mem::take(&mut one.bounds.owed_from)).collect();
-        let mut totals = CountedTotals::default();
+        let mut totals = std::mem::take(&mut self.totals);
         let expect = self.terms.expect;
         self.each_id(&mut |counts, balance| {
-            totals.passed += counts.passed_within();
-            totals.waiting += counts.waiting_within;
-            totals.results += counts.results_within();
+            totals.passed += counts.inputs.within;
+            totals.waiting += counts.waiting;
+            totals.results += counts.results.within;
             totals.all_passed += counts.passed;
-            totals.all_results += counts.results();
-            totals.repeating_ids += u64::from(counts.inputs() > 1);
+            totals.all_results += counts.results.all;
+            totals.repeating_ids += u64::from(counts.inputs.all > 1);
             totals.lacking_ids +=
                 u64::from(matches!(balance, Balance::Missing(_) | Balance::MaybeMissing | Balance::BeforeStart));
-            totals.exceeding_ids += u64::from(matches!(balance, Balance::Extra(_) | Balance::MaybeExtra));
-            if counts.inputs() > 0 && counts.results() > 0 {
+            totals.exceeding_ids +=
+                u64::from(matches!(balance, Balance::Extra(_) | Balance::MaybeExtra | Balance::MaybeExempt));
+            if counts.inputs.all > 0 && counts.results.all > 0 {
                 totals.paired_ids += 1;
                 // Of an id that repeats, the first input may be one that was skipped.
-                let has_all =
-                    counts.inputs() == 1 || expect != ExpectedResults::Some && counts.results() >= counts.inputs();
-                for first in counts.firsts.iter().filter(|first| has_all || first.role == RecordRole::Result) {
+                let has_all = counts.inputs.all == 1
+                    || expect != ExpectedResults::Some && counts.results.all >= counts.inputs.all;
+                for first in counts.firsts.iter().filter(|first| has_all || first.role >= RecordRole::Result) {
                     owed_from.get_mut(first.partition).into_iter().for_each(|from| *from = first.offset.min(*from));
                 }
             }
@@ -156,17 +169,17 @@ impl CountedSides {
         &mut self,
         visit: &mut dyn FnMut(&IdCounts, Balance) -> Result<(), LineageError>,
     ) -> Result<(), LineageError> {
-        let mut current: Option<IdCounts> = None;
+        let mut counts = IdCounts::default();
         self.tallies.rewind();
+        // The first visit has no records, and is even.
         while let Some((id, tally)) = self.tallies.next()? {
-            if let Some(counts) = current.as_mut().filter(|counts| counts.id != id) {
-                visit(counts, counts.balance(&self.terms))?;
+            if counts.id != id {
+                visit(&counts, counts.balance(&self.terms))?;
                 counts.begin(id);
             }
-            let counts = current.get_or_insert_with(|| IdCounts::of(id));
             self.partitions.get(tally.partition).into_iter().for_each(|one| counts.add(tally, &one.bounds));
         }
-        current.map_or(Ok(()), |counts| visit(&counts, counts.balance(&self.terms)))
+        visit(&counts, counts.balance(&self.terms))
     }
 
     pub(super) fn has_imbalance(&self) -> bool {
@@ -174,7 +187,7 @@ impl CountedSides {
     }
 
     /// Returns `None` for a result of a list.
-    pub(super) fn place(&self, tally: &Tally) -> Option<oncelog_engine::RecordLocation> {
+    pub(super) fn place(&self, tally: &Tally) -> Option<RecordLocation> {
         self.partitions
             .get(tally.partition)
             .filter(|one| !one.topic_id.is_empty())

@@ -32,9 +32,9 @@ use crate::reader::{LineageReader, UnreadCause};
 use crate::{LineageCaller, LineageError, instant};
 use partitions::AuditSide;
 use past::GroupPast;
-pub use probed::{ProbedAbort, ProbedOutcome, audit_probed};
-pub use repair::{RepairCounts, missing_inputs};
-pub use report::{AuditFinding, AuditReport, AuditVerdict, SuggestedRule};
+pub use probed::{ChaosAbort, audit_probed};
+pub use repair::{RepairCounts, RepairScope, missing_inputs};
+pub use report::{AuditFinding, AuditReport, FindingVerdict, SuggestedRule};
 pub use rule::{AuditRule, ExpectedResults, IdMatch};
 
 /// Passes the id of each result to its argument.
@@ -86,7 +86,7 @@ pub async fn audit(
 
 /// What an audit finds for the id of one record.
 pub(crate) struct AuditedId {
-    pub(crate) verdict: Option<AuditVerdict>,
+    pub(crate) verdict: Option<FindingVerdict>,
     pub(crate) why: String,
     pub(crate) is_passed: bool,
     pub(crate) inputs: Vec<RecordLocation>,
@@ -108,22 +108,22 @@ pub(crate) async fn audit_record(
     let mut sides = audit.count(&matching).await?;
     let is_its = |(_, one): &(usize, &partitions::AuditedPartition)| one.location(record.offset) == *record;
     let indexes: Vec<usize> = sides.partitions.iter().enumerate().filter(is_its).map(|(index, _)| index).collect();
-    let mut found = None;
-    sides.each_id(&mut |counts, balance| {
+    let (mut found, terms) = (None, sides.terms);
+    sides.each_id(&mut |counts, _| {
         let mut places = counts.input_places.iter().chain(&counts.result_places);
-        // Of a record with several ids, one that is wrong matters most.
-        if places.any(|tally| tally.offset == record.offset && indexes.contains(&tally.partition))
-            && (found.is_none() || balance.verdict().is_some())
-        {
-            found = Some((counts.clone(), balance));
+        if places.any(|tally| tally.offset == record.offset && indexes.contains(&tally.partition)) {
+            // Of a record with several ids, one that is wrong matters most.
+            found.take_if(|(_, balance)| *balance == balance::Balance::Even);
+            found.get_or_insert_with(|| (counts.clone(), counts.whole_balance(&terms)));
         }
         Ok(())
     })?;
+    let is_passed = audit.committed.get(&PartitionName::new(&record.topic, record.partition)) > Some(&record.offset);
     let places = |all: &[balance::Tally]| all.iter().filter_map(|tally| sides.place(tally)).collect();
     Ok(found.map(|(counts, balance)| AuditedId {
         verdict: balance.verdict().map(|(verdict, _)| verdict),
         why: sides.finding(&counts, balance).map_or_else(|| report::describe(&counts), |finding| finding.why),
-        is_passed: counts.waiting_within == 0,
+        is_passed,
         inputs: places(&counts.input_places),
         results: places(&counts.result_places),
     }))
@@ -188,7 +188,9 @@ impl<'a> GroupAudit<'a> {
                 .filter(|(name, topic)| topic.written.is_used && !is_read(name, topic) && !rule.inputs.contains(name));
             rule.results = written.map(|(name, _)| name.clone()).collect();
         }
-        let is_filtered = !rule.conditions.is_empty() || !rule.result_conditions.is_empty();
+        rule.results = Vec::from_iter(SortedSet::from_iter(std::mem::take(&mut rule.results)));
+        rule.inputs = Vec::from_iter(SortedSet::from_iter(std::mem::take(&mut rule.inputs)));
+        let is_filtered = !rule.conditions.is_empty() && !rule.result_conditions.is_empty();
         if !rule.results.is_empty() && !is_filtered && rule.results.iter().all(|name| rule.inputs.contains(name)) {
             return Err("each input would be its own result: tell them apart with --where and --results-where".into());
         }

@@ -7,7 +7,7 @@ use oncelog_engine::Offset;
 
 use super::GroupAudit;
 use super::partitions::AuditedPartition;
-use super::report::{AuditFinding, AuditVerdict};
+use super::report::{AuditFinding, FindingVerdict};
 use crate::instant;
 use crate::reader::PartitionScan;
 
@@ -26,10 +26,11 @@ pub(super) struct OffsetLedger {
 #[derive(Clone)]
 struct NotedRange {
     offsets: Range<Offset>,
-    /// `Unverified` is for offsets that were deleted before their commit.
-    verdict: AuditVerdict,
-    by: String,
+    verdict: FindingVerdict,
+    /// Completes the sentence "The offsets were".
+    what: String,
     at_ms: i64,
+    is_by_reset: bool,
 }
 
 fn without(range: &Range<Offset>, other: &Range<Offset>) -> impl Iterator<Item = Range<Offset>> + use<> {
@@ -39,18 +40,14 @@ fn without(range: &Range<Offset>, other: &Range<Offset>) -> impl Iterator<Item =
 }
 
 impl OffsetLedger {
-    fn add(&mut self, new: NotedRange) {
-        let continues = |last: &&mut NotedRange| {
-            (last.offsets.end, last.verdict, &last.by) == (new.offsets.start, new.verdict, &new.by)
-        };
-        if new.offsets.is_empty() {
-            return;
-        }
-        if let Some(last) = self.ranges.last_mut().filter(continues) {
-            last.offsets.end = new.offsets.end;
-        } else {
-            self.ranges.drain(..(self.ranges.len() + 1).saturating_sub(RANGES_PER_PARTITION));
-            self.ranges.push(new);
+    fn add(&mut self, offsets: Range<Offset>, verdict: FindingVerdict, what: String, at_ms: i64, is_by_reset: bool) {
+        match self.ranges.last_mut() {
+            _ if offsets.is_empty() => {}
+            Some(last) if (last.offsets.end, &last.what) == (offsets.start, &what) => last.offsets.end = offsets.end,
+            Some(_) | None => {
+                self.ranges.drain(..(self.ranges.len() + 1).saturating_sub(RANGES_PER_PARTITION));
+                self.ranges.push(NotedRange { offsets, verdict, what, at_ms, is_by_reset });
+            }
         }
     }
 
@@ -59,7 +56,8 @@ impl OffsetLedger {
     }
 
     pub(super) fn note_expired(&mut self, offsets: Range<Offset>, at_ms: i64) {
-        self.add(NotedRange { offsets, verdict: AuditVerdict::Unverified, by: String::new(), at_ms });
+        let what = format!("deleted before the commit at {}, and may not have been read", instant(at_ms));
+        self.add(offsets, FindingVerdict::Unverified, what, at_ms, false);
     }
 
     /// A reset needs an empty group, so its next member reads from there. After any other move, a consumer may just go on.
@@ -69,7 +67,7 @@ impl OffsetLedger {
             self.replay = Some((by, at_ms));
         } else {
             let new = self.passed.as_ref().map_or(from, |passed| passed.end)..to;
-            self.add(NotedRange { offsets: new, verdict: AuditVerdict::Skipped, by, at_ms });
+            self.add(new, FindingVerdict::Skipped, format!("passed by {by}"), at_ms, true);
             self.pass(from, to);
         }
     }
@@ -81,7 +79,7 @@ impl OffsetLedger {
         if let Some(((by, at_ms), passed)) = self.replay.clone().zip(self.passed.clone()) {
             let mut again = Vec::from([read.start.max(passed.start)..to.min(passed.end); 1]);
             for noted in std::mem::take(&mut self.ranges) {
-                if noted.verdict == AuditVerdict::Skipped {
+                if noted.verdict == FindingVerdict::Skipped {
                     again = again.iter().flat_map(|offsets| without(offsets, &noted.offsets)).collect();
                     self.ranges
                         .extend(without(&noted.offsets, &read).map(|offsets| NotedRange { offsets, ..noted.clone() }));
@@ -89,8 +87,10 @@ impl OffsetLedger {
                     self.ranges.push(noted);
                 }
             }
+            let unknown = read.start..to.min(passed.start);
+            self.add(unknown, FindingVerdict::Unverified, format!("processed, perhaps again, after {by}"), at_ms, true);
             for offsets in again {
-                self.add(NotedRange { offsets, verdict: AuditVerdict::Repeated, by: by.clone(), at_ms });
+                self.add(offsets, FindingVerdict::Repeated, format!("processed again after {by}"), at_ms, true);
             }
             self.replay.take_if(|_| to >= passed.end);
         }
@@ -100,13 +100,13 @@ impl OffsetLedger {
     /// Call this if moves may be missing. One of them may have gone back for what was skipped.
     pub(super) fn lose_track(&mut self) {
         self.replay = None;
-        for noted in self.ranges.iter_mut().filter(|noted| noted.verdict == AuditVerdict::Skipped) {
-            noted.verdict = AuditVerdict::Unverified;
+        for noted in self.ranges.iter_mut().filter(|noted| noted.verdict == FindingVerdict::Skipped) {
+            noted.verdict = FindingVerdict::Unverified;
         }
     }
 }
 
-fn finding(part: &PartitionName, offsets: &Range<Offset>, verdict: AuditVerdict, what: &str) -> AuditFinding {
+fn finding(part: &PartitionName, offsets: &Range<Offset>, verdict: FindingVerdict, what: &str) -> AuditFinding {
     let why = match offsets.end - offsets.start {
         1 => format!("offset {} was {what}", offsets.start),
         _ => format!("offsets {} to {} were {what}", offsets.start, offsets.end - 1),
@@ -141,11 +141,11 @@ impl GroupAudit<'_> {
                 || has_plain_records && self.past.covers(i64::MIN)
         });
         Some(if has_records {
-            finding(&input.name, &offsets, AuditVerdict::Skipped, "deleted before the group had passed them")
+            finding(&input.name, &offsets, FindingVerdict::Skipped, "deleted before the group had passed them")
         } else if committed.is_some() {
-            finding(&input.name, &offsets, AuditVerdict::Unverified, "deleted unread, and may have held only markers")
+            finding(&input.name, &offsets, FindingVerdict::Unverified, "deleted unread, and may have held only markers")
         } else {
-            finding(&input.name, &offsets, AuditVerdict::Unverified, "deleted, and the group has no offset there")
+            finding(&input.name, &offsets, FindingVerdict::Unverified, "deleted, and the group has no offset there")
         })
     }
 
@@ -154,13 +154,12 @@ impl GroupAudit<'_> {
         let time = self.question.since_unix_ms.unwrap_or(i64::MIN)..=self.question.until_unix_ms.unwrap_or(i64::MAX);
         let ranges = self.past.partition(&input.name).into_iter().flat_map(|past| &past.ledger.ranges);
         let mut all = Vec::new();
-        for NotedRange { offsets, verdict, by, at_ms } in ranges.filter(|noted| time.contains(&noted.at_ms)) {
-            if by.is_empty() {
-                let what = format!("deleted before the commit at {}, and may not have been read", instant(*at_ms));
-                all.push(finding(&input.name, offsets, *verdict, &what));
+        for NotedRange { offsets, verdict, what, is_by_reset, .. } in ranges.filter(|it| time.contains(&it.at_ms)) {
+            if !is_by_reset {
+                all.push(finding(&input.name, offsets, *verdict, what));
                 continue;
             }
-            let is_repeated = *verdict == AuditVerdict::Repeated;
+            let is_repeated = *verdict == FindingVerdict::Repeated;
             let end = if is_repeated { offsets.end } else { offsets.end.min(input.bounds.committed) };
             let offsets = offsets.start..end.min(input.log.end);
             if offsets.is_empty() || self.matching().is_ok() {
@@ -173,14 +172,13 @@ impl GroupAudit<'_> {
                 ControlFlow::Break(())
             };
             let unread = self.reader.scan(&mut scan, &mut visit).await?;
-            let what = format!("{} {by}", if is_repeated { "processed again after" } else { "passed by" });
             if has_record {
-                all.push(finding(&input.name, &offsets, *verdict, &what));
+                all.push(finding(&input.name, &offsets, *verdict, what));
             } else if unread.is_some() || offsets.start < input.log.start {
                 all.push(finding(
                     &input.name,
                     &offsets,
-                    AuditVerdict::Unverified,
+                    FindingVerdict::Unverified,
                     &format!("{what}, and cannot be read"),
                 ));
             }

@@ -5,13 +5,15 @@ use std::ops::{ControlFlow, Range};
 use oncelog_client::{ClientError, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
-use oncelog_engine::{Offset, RecordLocation};
-use oncelog_payload::{IdSource, RecordPart, RecordSearch, SearchFilter, SearchVerdict, ShownRecord, ValueMeaning};
+use oncelog_engine::{Offset, RecordLocation, SortedSet};
+use oncelog_payload::{
+    IdSource, RecordPart, RecordSearch, SearchFilter, SearchVerdict, ShownRecord, ValueMeaning, comparable,
+};
 
-use super::GroupAudit;
 use super::balance::{PartitionBounds, RecordRole, Tally};
 use super::rule::IdMatch;
 use super::tallies::TallySorter;
+use super::{AuditQuestion, GroupAudit};
 use crate::reader::{PartitionScan, UnreadCause};
 use crate::{LineageError, counted};
 
@@ -98,15 +100,13 @@ impl AuditedPartition {
         }
     }
 
-    /// Services pass headers on, so the header means something only in the original's topic. A copy replaces a deleted original.
-    fn is_copy(&self, shown: &ShownRecord<'_>, log_starts: &[Offset]) -> bool {
-        let is_there = |value: &[u8]| {
-            let place = str::from_utf8(value).ok()?.strip_prefix(&self.topic_id)?.strip_prefix(':')?;
-            let (partition, offset) = place.split_once(':')?;
-            Some(offset.parse::<Offset>().ok()? >= *log_starts.get(partition.parse::<usize>().ok()?)?)
-        };
-        let mut headers = shown.record.headers();
-        headers.any(|(name, value)| name == COPY_HEADER.as_bytes() && value.and_then(is_there) == Some(true))
+    /// Services pass headers on, so the header means something only in the original's topic.
+    fn copy_role(&self, shown: &ShownRecord<'_>, log_starts: &[Offset]) -> Option<RecordRole> {
+        let (_, value) = shown.record.headers().find(|(name, _)| *name == COPY_HEADER.as_bytes())?;
+        let place = str::from_utf8(value?).ok()?.strip_prefix(&self.topic_id)?.strip_prefix(':')?;
+        let (partition, offset) = place.split_once(':')?;
+        let is_there = offset.parse::<Offset>().ok()? >= *log_starts.get(partition.parse::<usize>().ok()?)?;
+        Some(if is_there { RecordRole::Copy } else { RecordRole::OrphanCopy })
     }
 }
 
@@ -167,7 +167,9 @@ impl GroupAudit<'_> {
                 let (unused, from) = (one.unused.clone(), one.read_from);
                 let mut scan = PartitionScan::new(&one.name, from..one.log.end, &decoded);
                 scan.unused = Some(&unused);
-                let mut counter = RecordCounter { index, source, search, log_starts: &log_starts, ids: Vec::new() };
+                let question = AuditQuestion { rule: self.rule.clone(), ..self.question.clone() };
+                let mut counter =
+                    RecordCounter { question, index, source, search, log_starts: &log_starts, ids: Vec::new() };
                 let mut counted = Ok(());
                 let mut visit = |header: &BatchHeader, shown: &ShownRecord<'_>| {
                     self.caller.tell(done + shown.record.offset - from, &all);
@@ -189,10 +191,11 @@ impl GroupAudit<'_> {
 
 pub(super) fn readable(partitions: &[AuditedPartition]) -> Vec<PartitionName> {
     let all = partitions.iter().filter(|one| one.unread.is_none() && !one.topic_id.is_empty());
-    Vec::from_iter(all.map(|one| one.name.clone()).collect::<oncelog_engine::SortedSet<_>>())
+    Vec::from_iter(all.map(|one| one.name.clone()).collect::<SortedSet<_>>())
 }
 
 struct RecordCounter<'a> {
+    question: AuditQuestion<'a>,
     index: usize,
     source: &'a IdSource,
     search: Option<RecordSearch>,
@@ -218,20 +221,30 @@ impl RecordCounter<'_> {
             }
             count += 1;
         });
+        let AuditQuestion { rule, listed_results, until_unix_ms, .. } = &self.question;
+        let is_later = until_unix_ms.is_some_and(|until| shown.record.timestamp > until);
         let role = match (partition.side, verdict, count) {
             (_, SearchVerdict::Unsearched(_), _) | (_, SearchVerdict::Match, 0) => {
                 partition.note_unidentified(shown);
                 return Ok(());
             }
-            (AuditSide::Results, SearchVerdict::Miss, _) => return Ok(()),
-            (AuditSide::Results, SearchVerdict::Match, _) => RecordRole::Result,
-            (AuditSide::Inputs, _, _) if partition.is_copy(shown, self.log_starts) => RecordRole::Copy,
+            // In a topic that has both sides, a result must not account for itself.
+            (_, SearchVerdict::Miss, _) if rule.results.iter().any(|name| *name == *partition.name.topic) => {
+                return Ok(());
+            }
+            (AuditSide::Results, _, _) if is_later => RecordRole::LaterResult,
+            (AuditSide::Results, _, _) => RecordRole::Result,
             (AuditSide::Inputs, SearchVerdict::Miss, _) => RecordRole::Exempt,
+            (AuditSide::Inputs, SearchVerdict::Match, _) if is_later => RecordRole::LaterInput,
             (AuditSide::Inputs, SearchVerdict::Match, 1) => RecordRole::Input,
             (AuditSide::Inputs, SearchVerdict::Match, _) => RecordRole::SharedInput,
         };
+        let copy = partition.copy_role(shown, self.log_starts).filter(|_| role < RecordRole::Result);
+        let role = copy.filter(|copy| *copy == RecordRole::Copy || role == RecordRole::Input).unwrap_or(role);
         partition.has_plain_records |= !header.is_transactional();
         let tally = Tally { partition: self.index, offset: shown.record.offset, role };
-        self.ids.iter().take(count).try_for_each(|id| tallies.add(id, tally))
+        let sides_differ = listed_results.is_some() || rule.matching.as_ref().is_some_and(|it| it.input != it.result);
+        let mut ids = self.ids.iter().take(count);
+        ids.try_for_each(|id| tallies.add(&if sides_differ { comparable(id) } else { id.into() }, tally))
     }
 }

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use oncelog_client::codes::{GROUP_AUTHORIZATION_FAILED, GROUP_ID_NOT_FOUND};
 use oncelog_client::{ClientError, PartitionName};
-use oncelog_engine::Offset;
+use oncelog_engine::SortedSet;
 use oncelog_payload::{ShownRecord, json_line};
 
 use super::balance::{Balance, RecordRole, Tally};
@@ -27,15 +27,25 @@ pub struct RepairCounts {
     pub waiting: u64,
     /// Their ids repeat, or their records have other ids too, so a copy could repeat a result.
     pub ambiguous: u64,
+    /// The group's other result topics, in which a copy may get a second result.
+    pub other_topics: Vec<String>,
 }
 
-/// Passes each copy to `print` as a line of JSON, until it breaks. Every group that reads the topic gets the copies, so this fails
-/// if there is another, unless `allows_other_groups`.
+/// Which missing inputs may be printed.
+#[derive(Debug, Clone, Copy)]
+pub struct RepairScope<'a> {
+    /// Copies go to one topic. Without it, only one may have missing inputs.
+    pub topic: Option<&'a str>,
+    /// Every group that reads the topic gets the copies.
+    pub allows_other_groups: bool,
+}
+
+/// Passes each copy to `print` as a line of JSON, until it breaks.
 pub async fn missing_inputs(
     reader: &mut LineageReader,
     question: &AuditQuestion<'_>,
     caller: &LineageCaller<'_>,
-    allows_other_groups: bool,
+    scope: RepairScope<'_>,
     print: &mut dyn FnMut(&[u8]) -> ControlFlow<()>,
 ) -> Result<(AuditReport, RepairCounts), LineageError> {
     let refuse = |why: String| Err(LineageError::Unanswerable(why));
@@ -43,40 +53,42 @@ pub async fn missing_inputs(
     let matching = &audit.matching().map_err(LineageError::Unanswerable)?;
     let mut sides = audit.count(matching).await?;
     let report = audit.report_counts(matching, &mut sides).await?;
-    let mut counts = RepairCounts::default();
+    let written =
+        audit.past.topics.iter().filter(|(name, topic)| topic.written.is_used && !audit.rule.results.contains(name));
+    let mut counts =
+        RepairCounts { other_topics: written.map(|(name, _)| name.clone()).collect(), ..Default::default() };
     let mut places = TallySorter::new(&reader.limits);
-    let mut has_copies = vec![false; sides.partitions.len()];
+    let names: Vec<_> = sides.partitions.iter().map(|one| one.name.topic.clone()).collect();
+    let mut topics = SortedSet::new();
     sides.each_id(&mut |id, balance| {
         match (balance, &id.input_places[..]) {
             (Balance::Missing(_), _) if id.waiting_copies > 0 => counts.waiting += 1,
             (Balance::Missing(_), [input @ Tally { role: RecordRole::Input, .. }]) => {
-                has_copies.get_mut(input.partition).into_iter().for_each(|has| *has = true);
-                places.add(&[], *input)?;
+                let topic = names.get(input.partition).filter(|name| scope.topic.is_none_or(|it| *it == ***name));
+                topics.extend(topic.map(|name| &**name));
+                topic.map_or(Ok(()), |_| places.add(&[], *input))?;
             }
             (Balance::Missing(count), _) => counts.ambiguous += count,
             (_, _) => {}
         }
         Ok(())
     })?;
-    let mut topics: Vec<&str> =
-        sides.partitions.iter().zip(has_copies).filter(|(_, has)| *has).map(|(one, _)| &*one.name.topic).collect();
-    topics.dedup();
-    let topic = match topics[..] {
+    let topic = match Vec::from_iter(topics)[..] {
+        _ if scope.topic.is_some_and(|topic| !names.iter().any(|name| **name == *topic)) => {
+            return refuse("--missing names no input topic".into());
+        }
         [] => return Ok((report, counts)),
         [topic] => topic,
-        _ => {
-            return refuse(format!(
-                "inputs of {} are missing, and copies go to one topic: give --inputs with one of them",
-                topics.join(" and ")
-            ));
-        }
+        ref several => return refuse(format!("copies go to one topic: give --missing=TOPIC for each of {several:?}")),
     };
     let is_unread =
         |one: &&AuditedPartition| one.side == AuditSide::Inputs && (one.held_by.is_some() || one.unread.is_some());
     if let Some(why) = sides.partitions.iter().filter(is_unread).find_map(|one| one.doubt(&matching.input, true)) {
         return refuse(format!("a copy may be on its way already. {}", why.trim_end_matches('.')));
     }
-    if !allows_other_groups && let others @ [_, ..] = &other_readers(reader, &question.group, topic).await?[..] {
+    if !scope.allows_other_groups
+        && let others @ [_, ..] = &other_readers(reader, &question.group, topic).await?[..]
+    {
         return refuse(format!(
             "every group that reads {topic} gets the copies, so these would process them a second time: {others:?}. \
              Give --allow-other-groups if that does no harm"
@@ -119,7 +131,7 @@ async fn print_copies(
         && let Some(input) = sides.partitions.get(first.partition)
     {
         let mut visit = |_: &_, shown: &ShownRecord<'_>| {
-            let offset: Offset = shown.record.offset;
+            let offset = shown.record.offset;
             let is_near = |tally: &Tally| {
                 tally.partition == first.partition && (offset..offset + FAR_OFFSETS).contains(&tally.offset)
             };

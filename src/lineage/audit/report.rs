@@ -29,7 +29,7 @@ pub struct AuditReport {
     pub waiting: u64,
     pub results: u64,
     /// The sums of the findings' counts, also of those that are not listed.
-    pub totals: SortedMap<AuditVerdict, u64>,
+    pub totals: SortedMap<FindingVerdict, u64>,
     pub findings: Vec<AuditFinding>,
     /// What else is unverified, in sentences.
     pub doubts: Vec<String>,
@@ -39,7 +39,7 @@ pub struct AuditReport {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum AuditVerdict {
+pub enum FindingVerdict {
     Missing,
     Extra,
     Skipped,
@@ -50,7 +50,7 @@ pub enum AuditVerdict {
 /// An id whose counts do not balance, or a range of offsets.
 #[derive(Debug, Clone, Serialize)]
 pub struct AuditFinding {
-    pub verdict: AuditVerdict,
+    pub verdict: FindingVerdict,
     pub id: Option<String>,
     /// How many results are missing or extra, or how many offsets it is about.
     pub count: u64,
@@ -70,26 +70,16 @@ pub struct SuggestedRule {
     pub fit: String,
 }
 
-impl AuditVerdict {
-    pub fn word(self) -> &'static str {
-        match self {
-            Self::Missing => "missing",
-            Self::Extra => "extra",
-            Self::Skipped => "skipped",
-            Self::Repeated => "repeated",
-            Self::Unverified => "unverified",
-        }
-    }
-}
-
 impl Balance {
     /// Returns the verdict with its count.
-    pub(super) fn verdict(self) -> Option<(AuditVerdict, u64)> {
+    pub(super) fn verdict(self) -> Option<(FindingVerdict, u64)> {
         match self {
             Self::Even => None,
-            Self::Missing(count) => Some((AuditVerdict::Missing, count)),
-            Self::Extra(count) => Some((AuditVerdict::Extra, count)),
-            Self::BeforeStart | Self::MaybeMissing | Self::MaybeExtra => Some((AuditVerdict::Unverified, 1)),
+            Self::Missing(count) => Some((FindingVerdict::Missing, count)),
+            Self::Extra(count) => Some((FindingVerdict::Extra, count)),
+            Self::BeforeStart | Self::MaybeMissing | Self::MaybeExtra | Self::MaybeExempt => {
+                Some((FindingVerdict::Unverified, 1))
+            }
         }
     }
 }
@@ -102,6 +92,9 @@ impl CountedSides {
             Balance::BeforeStart => "; the service may have been meant to start later, which --since says",
             Balance::MaybeMissing => "; a result may be among the records that are gone or unread",
             Balance::MaybeExtra => "; an input may be among the records that are gone or unread",
+            Balance::MaybeExempt => {
+                "; either one is a duplicate, or --results-where must leave out those of other inputs"
+            }
         };
         let copy = if counts.waiting_copies > 0 { "; a copy is waiting" } else { "" };
         let why = format!("{}{caveat}{copy}", describe(counts));
@@ -137,8 +130,8 @@ impl CountedSides {
 }
 
 pub(super) fn describe(counts: &IdCounts) -> String {
-    let results = counted(counts.results(), "result");
-    match (counts.inputs(), counts.inputs() - counts.passed) {
+    let results = counted(counts.results.all, "result");
+    match (counts.inputs.all, counts.inputs.all - counts.passed) {
         (0, _) => format!("{results} and no committed input"),
         (inputs, 0) => format!("{} and {results}", counted(inputs, "input")),
         (inputs, others) => {
@@ -166,8 +159,9 @@ impl GroupAudit<'_> {
         let since = report.since_unix_ms.map(|ms| format!(" since {}", instant(ms))).unwrap_or_default();
         let reason = sides.window.shortened_by.as_ref().filter(|_| !since.is_empty());
         let reason = reason.map(|topic| format!(", because {topic} has lost earlier records")).unwrap_or_default();
+        let until = self.question.until_unix_ms.map(|ms| format!(" until {}", instant(ms))).unwrap_or_default();
         report.summary.push(format!(
-            "Counted {}, {} waiting, and {}{since}{reason}.",
+            "Counted {}, {} waiting, and {}{until}{since}{reason}.",
             counted(totals.passed, "passed input"),
             totals.waiting,
             counted(totals.results, "result")
@@ -204,29 +198,34 @@ impl GroupAudit<'_> {
             let more = all.split_off(LISTED_DOUBTS).len();
             all.push(format!("So it is for {}.", counted(more as u64, "more partition")));
         }
-        if let Some(topic) = &window.shortened_by {
-            if totals.passed == 0 {
-                all.push(format!(
-                    "Records of {topic} are deleted or compacted away, and no passed input is known to be newer."
-                ));
-            } else if self.question.since_unix_ms.is_some() {
-                all.push(format!(
-                    "Records of {topic} are deleted or compacted away that may belong to the audited time."
-                ));
+        let gone =
+            window.shortened_by.as_ref().map(|topic| format!("Records of {topic} are deleted or compacted away"));
+        all.extend(match (gone, totals.passed) {
+            (Some(gone), 0) => Some(format!("{gone}, and no passed input is known to be newer.")),
+            (Some(gone), _) => {
+                self.question.since_unix_ms.map(|_| format!("{gone} that may belong to the audited time."))
             }
-        } else if totals.passed == 0 && totals.waiting > 0 {
-            all.push("Input is waiting, and the group has passed none.".to_owned());
-        }
+            (None, 0) if totals.waiting > 0 => Some("Input is waiting, and the group has passed none.".to_owned()),
+            (None, 0) if totals.results > 0 && !self.is_listed() => {
+                Some("There are results, but no passed input fits the rule and the time.".to_owned())
+            }
+            (None, _) => None,
+        });
         if totals.pairs_nothing() {
-            all.push(format!("No result has the id of any input, so `{matching}` is not what they have in common."));
+            all.push(format!("No result has the id of any input, so the rule with `{matching}` does not fit."));
         }
-        if self.is_listed()
-            && window.are_inputs_cut
-            && totals.repeating_ids > 0
-            && self.rule.expect == ExpectedResults::One
-        {
+        let counts_repeats = totals.repeating_ids > 0 && self.rule.expect == ExpectedResults::One;
+        if self.is_listed() && window.are_inputs_cut && counts_repeats {
             all.push("Ids repeat, so the results of deleted input may stand in for missing ones.".to_owned());
         }
+        // Streams and Quix name so the topics through which a service passes records to itself.
+        let mut read = self.committed.keys().map(|part| &*part.topic).filter(|name| !name.contains("repartition"));
+        let is_left_out =
+            |name: &&str| self.question.rule.inputs.is_empty() && self.rule.inputs.iter().all(|it| it != name);
+        all.extend(
+            read.find(is_left_out)
+                .map(|name| format!("The group reads and writes {name}, which is left out: give --inputs.")),
+        );
         all
     }
 
@@ -251,17 +250,19 @@ impl AuditReport {
     pub(super) fn conclude(&mut self, is_enough: bool) {
         self.findings.sort_by_key(|finding| finding.verdict);
         self.exit_code = match self.totals.keys().next() {
-            Some(AuditVerdict::Missing | AuditVerdict::Extra | AuditVerdict::Skipped | AuditVerdict::Repeated) => 1,
+            Some(
+                FindingVerdict::Missing | FindingVerdict::Extra | FindingVerdict::Skipped | FindingVerdict::Repeated,
+            ) => 1,
             None if is_enough && self.doubts.is_empty() => 0,
-            Some(AuditVerdict::Unverified) | None => 3,
+            Some(FindingVerdict::Unverified) | None => 3,
         };
         for (verdict, count) in &self.totals {
             self.summary.push(match verdict {
-                AuditVerdict::Missing => format!("Missing: {}.", counted(*count, "result")),
-                AuditVerdict::Extra => format!("Extra: {}.", counted(*count, "result")),
-                AuditVerdict::Skipped => format!("Skipped: {}.", counted(*count, "offset")),
-                AuditVerdict::Repeated => format!("Repeated: {}.", counted(*count, "offset")),
-                AuditVerdict::Unverified => format!("Unverified ids or offsets: {count}."),
+                FindingVerdict::Missing => format!("Missing: {}.", counted(*count, "result")),
+                FindingVerdict::Extra => format!("Extra: {}.", counted(*count, "result")),
+                FindingVerdict::Skipped => format!("Skipped: {}.", counted(*count, "offset")),
+                FindingVerdict::Repeated => format!("Repeated: {}.", counted(*count, "offset")),
+                FindingVerdict::Unverified => format!("Unverified ids or offsets: {count}."),
             });
         }
         if self.findings.iter().map(|finding| finding.count).sum::<u64>() < self.totals.values().sum() {

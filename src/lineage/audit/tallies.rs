@@ -10,12 +10,14 @@ use grenad::{ChunkCreator, MergeFunction, Reader, ReaderCursor, SortAlgorithm, S
 use tempfile::{SpooledTempFile, spooled_tempfile_in};
 
 use super::balance::{RecordRole, Tally};
-use crate::{LineageError, LineageLimits};
+use crate::{LineageError, LineageSpaceLimits};
 
 /// A longer id ends with a hash of the whole.
 const ID_BYTES: usize = 100;
-const ROLES: [RecordRole; 5] =
-    [RecordRole::Input, RecordRole::SharedInput, RecordRole::Exempt, RecordRole::Copy, RecordRole::Result];
+const ROLES: [RecordRole; 8] = {
+    use RecordRole::{Copy, Exempt, Input, LaterInput, LaterResult, OrphanCopy, Result, SharedInput};
+    [Input, SharedInput, Exempt, LaterInput, Copy, OrphanCopy, Result, LaterResult]
+};
 
 /// Each tally is one key: the length of its id, the id, its role, its place, and a number that makes it unique.
 pub(super) struct TallySorter {
@@ -29,7 +31,7 @@ pub(super) struct TallySorter {
 pub(super) struct SortedTallies(ReaderCursor<SpooledTempFile>);
 
 #[derive(Clone)]
-struct Spill(LineageLimits);
+struct Spill(LineageSpaceLimits);
 
 impl ChunkCreator for Spill {
     type Chunk = SpooledTempFile;
@@ -60,7 +62,7 @@ pub(super) fn shortened(id: &[u8]) -> Cow<'_, [u8]> {
 }
 
 impl TallySorter {
-    pub(super) fn new(limits: &LineageLimits) -> Self {
+    pub(super) fn new(limits: &LineageSpaceLimits) -> Self {
         let spill = Spill(limits.clone());
         let mut builder = Sorter::builder(NoValues);
         // The buffer doubles until it has this size. Each file that waits for the merge holds only one block in memory.

@@ -66,8 +66,11 @@ fn start(one: &AuditedPartition, past: &GroupPast, by_time: Offset) -> Range<Off
 impl GroupAudit<'_> {
     /// Whether the history has all that the group has read and written since this time.
     fn is_on_record(&self, unix_ms: i64) -> bool {
-        let is_written = |name: &String| self.past.topics.get(name).is_some_and(|topic| topic.written.is_used);
-        self.past.covers(unix_ms) && self.rule.results.iter().any(is_written)
+        self.past.covers(unix_ms) && self.rule.results.iter().any(|name| self.is_written(name))
+    }
+
+    fn is_written(&self, topic: &str) -> bool {
+        self.past.topics.get(topic).is_some_and(|topic| topic.written.is_used)
     }
 
     /// Leaves out the records that lie well before the audited time, and returns whether there are any.
@@ -87,7 +90,8 @@ impl GroupAudit<'_> {
             let is_cut_early = one.read_from > one.log.start && one.hole_end.is_none();
             let first_ms = if is_cut_early { Some(self.past.mark_ms - MARGIN_MS) } else { one.whole_from_ms };
             let first_ms = first_ms.unwrap_or(i64::MAX);
-            let is_plain = side == AuditSide::Results && one.has_plain_records;
+            // The history does not date the results that were written outside transactions.
+            let is_plain = side == AuditSide::Results && (one.has_plain_records || !self.is_written(&one.name.topic));
             let known_ms =
                 self.past.known_since_ms.filter(|_| one.hole_end.is_none() && !is_plain && self.is_on_record(first_ms));
             all.push((known_ms.unwrap_or(first_ms.saturating_add(MARGIN_MS)), &*one.name.topic));
@@ -120,7 +124,6 @@ impl GroupAudit<'_> {
         let mut at = async |unix_ms| offsets_at(&mut self.reader.cluster, all, unix_ms).await;
         let (at_asked, at_whole) = (at(self.past.mark_ms).await?, at(later.mark_ms).await?);
         let (after_inputs, after_results) = (at(inputs_ms.unwrap_or(0)).await?, at(results_ms.unwrap_or(0)).await?);
-        let after_until = at(self.question.until_unix_ms.map_or(i64::MAX, |ms| ms.saturating_add(1))).await?;
         let after_commit = at(self.past.first_commit_ms.map_or(i64::MAX, |ms| ms + 1)).await?;
         for one in all {
             let asked = if asked_ms.is_some() { start(one, &self.past, at_asked(one)) } else { 0..0 };
@@ -138,11 +141,17 @@ impl GroupAudit<'_> {
                     if whole_ms.is_some() && inputs_ms > Some(0) { first } else { after_inputs(one) },
                 ),
             };
-            let (mixed_from, window) = (whole.start.max(asked.start), first..after_until(one));
+            let mixed_from = whole.start.max(asked.start);
             // Timestamps can be older than the work, so a hole may lie within the window after all.
             one.unread = one.unread.or((one.hole_end > Some(mixed_from)).then_some(UnreadCause::Deleted));
-            one.bounds =
-                PartitionBounds { asked_from: asked.end, window, mixed_from, owed_from, safe_from, ..one.bounds };
+            one.bounds = PartitionBounds {
+                asked_from: asked.end,
+                window_from: first,
+                mixed_from,
+                owed_from,
+                safe_from,
+                ..one.bounds
+            };
         }
         let since_ms = whole_ms.or(asked_ms);
         let is_start_exact = self.is_on_record(since_ms.unwrap_or(i64::MIN));

@@ -48,6 +48,9 @@ pub async fn forward(
             }
         }
     }
+    if let Some(group) = rule.group.as_ref().filter(|group| offsets.get(*group).is_none_or(SortedMap::is_empty)) {
+        return Err(LineageError::Unanswerable(format!("the group {group:?} has no offsets")));
+    }
     let mut forward = ForwardSearch { search, offsets, aborts: VecDeque::new(), ruled: 0 };
     let mut history = match HistoryReader::open(&mut forward.search.reader.cluster).await {
         Err(HistoryError::Absent) => {
@@ -115,7 +118,9 @@ impl ForwardSearch<'_> {
                 }
                 HistoryRecord::Entry(entry) => self.take_entry(number, &entry).await?,
                 HistoryRecord::Moved(moved) => self.take_moved(&moved),
-                HistoryRecord::Gap(gap) => self.search.note_gap(number, gap),
+                HistoryRecord::Gap(gap) => {
+                    self.search.note(format!("Entry {number} is a gap, because {}.", gap.explanation()))
+                }
                 HistoryRecord::Fenced(_) => {}
             }
         }

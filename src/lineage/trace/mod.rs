@@ -17,11 +17,11 @@ use oncelog_client::history::WantedOffsets;
 use oncelog_client::{ClientError, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::access::ResourceType;
 use oncelog_engine::batch::BatchHeader;
-use oncelog_engine::history::{GapReason, HistoryEntry, OffsetSpan, TopicSpans};
+use oncelog_engine::history::{HistoryEntry, OffsetSpan, TopicSpans};
 use oncelog_engine::{Offset, Producer, RecordLocation};
 use oncelog_payload::{IdSource, RecordPart, RecordSearch, SchemaFramed, SearchFilter, SearchVerdict, ShownRecord};
 
-use crate::audit::{AuditQuestion, AuditRule, AuditVerdict, audit_record};
+use crate::audit::{AuditQuestion, AuditRule, FindingVerdict, audit_record};
 use crate::reader::{LineageReader, PartitionScan, UnreadCause};
 use crate::{LineageCaller, LineageError};
 pub use back::back;
@@ -97,22 +97,6 @@ pub enum HopOutcome {
     MovedBack,
     #[default]
     Unverified,
-}
-
-impl HopOutcome {
-    pub fn word(self) -> &'static str {
-        match self {
-            Self::Committed => "committed",
-            Self::Passed => "passed",
-            Self::Aborted => "aborted",
-            Self::NoResult => "no result",
-            Self::Extra => "extra",
-            Self::Waiting => "waiting",
-            Self::Skipped => "skipped",
-            Self::MovedBack => "moved back",
-            Self::Unverified => "unverified",
-        }
-    }
 }
 
 impl TraceHop {
@@ -274,10 +258,6 @@ impl<'a> TraceSearch<'a> {
         }
     }
 
-    fn note_gap(&mut self, number: i64, gap: GapReason) {
-        self.note(format!("Transactions may be missing at number {number}, because {}.", gap.explanation()));
-    }
-
     fn add(&mut self, at: usize, mut hop: TraceHop, records: Vec<RecordFacts>) {
         let first = self.nodes.len();
         let Some(node) = self.nodes.get_mut(at) else { return };
@@ -324,8 +304,8 @@ impl<'a> TraceSearch<'a> {
         };
         let is_unique = audited.inputs.len() <= 1;
         let outcome = match audited.verdict {
-            Some(AuditVerdict::Missing) if is_unique => HopOutcome::NoResult,
-            Some(AuditVerdict::Extra) if is_unique => HopOutcome::Extra,
+            Some(FindingVerdict::Missing) if is_unique => HopOutcome::NoResult,
+            Some(FindingVerdict::Extra) if is_unique => HopOutcome::Extra,
             Some(_) => HopOutcome::Unverified,
             None if is_unique && !audited.results.is_empty() => HopOutcome::Committed,
             None if audited.is_passed => HopOutcome::Passed,

@@ -145,7 +145,7 @@ fn without_a_rule_an_audit_passes_nothing_and_suggests_one() {
     commit(&broker, "shop", "carts", 20);
     for (topics, rule) in [
         ("payments", "--match 'id=cart_id' --where 'kind=card' --results payments"),
-        ("mails,dead", "--match id --results 'mails,dead'"),
+        ("mails,dead", "--match id --results 'dead,mails'"),
     ] {
         let said = ask(broker.address(), &format!("group audit shop --results {topics}"));
         assert!(said.code == Some(3) && said.stdout.contains(rule), "{said:?}");
@@ -256,6 +256,68 @@ fn a_repair_sends_each_missing_input_once() {
     let keys: Value = json_lines(&repeating.stdout).iter().map(|copy| copy["key"].clone()).collect();
     assert_eq!((repeating.code, keys), (Some(3), json!(["key-e"])), "{repeating:?}");
     assert!(repeating.stderr.contains("an id repeats"), "{repeating:?}");
+}
+
+#[test]
+fn a_rule_that_leaves_records_out_hides_no_fault() {
+    let broker = TestBroker::with(|_| {});
+    let events = |all: &[(u32, &str)]| {
+        all.iter().map(|(id, kind)| format!("{{\"id\":{id},\"kind\":\"{kind}\"}}\n")).collect::<String>()
+    };
+    send(
+        &broker,
+        "events",
+        &events(&[(1, "order"), (1, "paid"), (2, "order"), (2, "paid"), (2, "paid"), (3, "order")]),
+    );
+    send(&broker, "life", &events(&[(1, "order"), (2, "order"), (2, "shipped")]));
+    send(&broker, "paid", &events(&[(1, "paid"), (2, "paid"), (2, "paid")]));
+    commit(&broker, "g", "events", 6);
+    commit(&broker, "g", "life", 3);
+    for (flags, code, parts) in [
+        ("events --results events --where kind=order --results-where kind=paid", 1, &["missing 3", "extra 2"][..]),
+        ("events --results events --where kind=order", 2, &[]),
+        ("life --results paid --where kind=order", 3, &["unverified 2"]),
+        ("life --results paid,paid", 0, &[]),
+        ("life --results paid --where sort=order", 3, &["Rule", "no passed input fits the rule"]),
+        ("life --results paid --results-where kind=Paid", 3, &["Rule", "No result has the id of any input"]),
+    ] {
+        check(&broker, &format!("group audit g --match id --within 0 --inputs {flags}"), code, parts);
+    }
+}
+
+#[test]
+fn until_leaves_out_later_input_and_no_result_of_earlier_input() {
+    let broker = TestBroker::with(|_| {});
+    let mut client = broker.connect();
+    assert_eq!(["in", "out"].map(|topic| client.create_topic_with(topic, 1, &[("retention.ms", "-1")])), [0; 2]);
+    let (early, late) = (1_600_000_000_000, 1_700_000_000_000);
+    let records =
+        [("in", "a", early), ("in", "later", late), ("in", "lost", early), ("out", "a", late), ("out", "a", late)];
+    for (topic, key, timestamp) in records {
+        assert_eq!(client.produce(topic, 0, None, &Batch { timestamp, ..keyed(Batch::plain(1), key) }).code, 0);
+    }
+    commit(&broker, "g", "in", 3);
+    check(
+        &broker,
+        "group audit g --match key --results out --within 0 --until 2021-01-01T00:00",
+        1,
+        &["missing lost", "extra a", "Rule"],
+    );
+}
+
+#[test]
+fn a_purged_topic_of_dead_letters_accuses_nobody() {
+    let broker = pipeline();
+    send(&broker, "dead -K :", "key-b:x\n");
+    check(&broker, "group audit ledger --match key --results ledger,dead", 0, &[]);
+    run(&broker, "topic delete-records dead --all");
+    check(&broker, "group audit ledger --match key --results ledger,dead", 3, &["Rule", "Records of dead are deleted"]);
+    check(
+        &broker,
+        "trace invoices:0:1 --match key --results ledger,dead",
+        0,
+        &["key-b", "aborted", "ledger: unverified"],
+    );
 }
 
 #[test]
