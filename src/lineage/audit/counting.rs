@@ -65,10 +65,8 @@ impl GroupAudit<'_> {
                 continue;
             }
             let deadline = self.offsets_taken + self.within(&sides);
-            if sides.totals.lacking_ids == 0
-                || began >= deadline
-                || sides.totals.paired_ids == 0 && sides.totals.all_results > 0
-            {
+            let fits = sides.totals.paired_ids > 0 || sides.totals.all_results == 0;
+            if sides.totals.lacking_ids == 0 || began >= deadline || !fits {
                 return Ok(sides);
             }
             drop(sides);
@@ -82,22 +80,16 @@ impl GroupAudit<'_> {
         let is_transactional = !self.is_listed()
             && !sides.partitions.iter().any(is_plain)
             && (sides.totals.all_results > 0 || self.past.first_commit_ms.is_some());
-        self.rule
-            .within_ms
-            .map_or(if is_transactional { Duration::ZERO } else { DEFAULT_WITHIN }, Duration::from_millis)
+        let default = if is_transactional { Duration::ZERO } else { DEFAULT_WITHIN };
+        self.rule.within_ms.map_or(default, Duration::from_millis)
     }
 
     async fn count_once(&mut self, matching: &IdMatch, skips_old: bool) -> Result<CountedSides, LineageError> {
         let mut tallies = TallySorter::new(&self.reader.limits);
         let mut partitions = self.open_side(AuditSide::Results).await?;
         if let Some(list) = self.question.listed_results {
-            let mut lines = 0..;
-            list(&mut |id| {
-                tallies.add(
-                    &comparable(id),
-                    Tally { partition: 0, offset: lines.next().unwrap_or(0), role: RecordRole::Result },
-                )
-            })?;
+            let mut rows = (0..).map(|offset| Tally { partition: 0, offset, role: RecordRole::Result });
+            list(&mut |id| rows.next().map_or(Ok(()), |row| tallies.add(&comparable(id), row)))?;
             partitions.push(AuditedPartition { side: AuditSide::Results, ..AuditedPartition::default() });
         }
         partitions.extend(self.open_side(AuditSide::Inputs).await?);
@@ -119,10 +111,8 @@ impl GroupAudit<'_> {
             may_lack_results: is_obscure(AuditSide::Results),
             may_lack_inputs,
         };
-        let totals = CountedTotals {
-            is_selection: self.is_listed() || !self.rule.result_conditions.is_empty(),
-            ..Default::default()
-        };
+        let is_selection = self.is_listed() || !self.rule.result_conditions.is_empty();
+        let totals = CountedTotals { is_selection, ..CountedTotals::default() };
         let mut sides = CountedSides { partitions, window, totals, terms, tallies: tallies.finish()? };
         sides.add_up()?;
         Ok(sides)

@@ -239,8 +239,12 @@ impl RecordCounter<'_> {
             (AuditSide::Inputs, SearchVerdict::Match, 1) => RecordRole::Input,
             (AuditSide::Inputs, SearchVerdict::Match, _) => RecordRole::SharedInput,
         };
-        let copy = partition.copy_role(shown, self.log_starts).filter(|_| role < RecordRole::Result);
-        let role = copy.filter(|copy| *copy == RecordRole::Copy || role == RecordRole::Input).unwrap_or(role);
+        let role = match (partition.copy_role(shown, self.log_starts), partition.side) {
+            (Some(copy), AuditSide::Inputs) if copy == RecordRole::Copy || role == RecordRole::Input => copy,
+            // The repair of a service further on is no second result of this one.
+            (Some(_), AuditSide::Results) if rule.inputs.iter().all(|it| *it != *partition.name.topic) => return Ok(()),
+            (Some(_) | None, _) => role,
+        };
         partition.has_plain_records |= !header.is_transactional();
         let tally = Tally { partition: self.index, offset: shown.record.offset, role };
         let sides_differ = listed_results.is_some() || rule.matching.as_ref().is_some_and(|it| it.input != it.result);

@@ -176,7 +176,7 @@ impl GroupAudit<'_> {
             sides.list(&mut report)?;
         }
         report.conclude(true);
-        if report.exit_code == 0 {
+        if report.exit_code == 0 && report.passed + report.results > 0 {
             let results = match self.rule.expect {
                 ExpectedResults::One => "one result",
                 ExpectedResults::Some => "a result",

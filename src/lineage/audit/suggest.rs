@@ -138,9 +138,8 @@ impl GroupAudit<'_> {
         let mut sample = RecordSample::default();
         for one in partitions.filter(|one| one.unread.is_none()) {
             let end = if one.side == AuditSide::Inputs { one.bounds.committed.min(one.log.end) } else { one.log.end };
-            sample
-                .read(self.reader, decoding_scan(&one.name, one.unused.back_from(end, each).max(one.log.start)..end))
-                .await?;
+            let first = one.unused.back_from(end, each).max(one.log.start);
+            sample.read(self.reader, decoding_scan(&one.name, first..end)).await?;
         }
         Ok(sample)
     }
@@ -179,11 +178,8 @@ impl GroupAudit<'_> {
             }
             rule.inputs.clone_from(&self.question.rule.inputs);
             let command = format!("oncelog group audit {} {rule}", quoted(&self.question.group));
-            SuggestedRule {
-                command,
-                flags: rule.flags(),
-                fit: format!("{} of {due} sampled inputs have a result by it", paired.len()),
-            }
+            let fit = format!("{} of {due} sampled inputs have a result by it", paired.len());
+            SuggestedRule { command, flags: rule.flags(), fit }
         };
         Ok(fits.into_iter().map(suggestion).collect())
     }

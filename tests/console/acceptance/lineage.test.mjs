@@ -16,7 +16,7 @@ scene('an audit leads to the lost record, and its way to the order', async (tab)
   await inspect(tab, 'audit-suggested', { picture: true });
   await tab.page.getByRole('button', { name: 'Check this rule' }).click();
   await tab.says('.notice.bad', /The rule is broken\..*Missing: 1 result\./);
-  await tab.says('.audit tbody tr:first-child', /missing.*aborted in transaction \d+, then passed/);
+  await tab.says('.audit tbody tr:first-child', /missing web-13-0.*right after its producer had aborted \d+/);
   await inspect(tab, 'audit', { picture: true });
   await tab.page.setViewportSize({ width: 1440, height: 900 });
   await tab.page.getByRole('link', { name: /^demo-invoices:/ }).click();
@@ -31,6 +31,7 @@ scene('an audit leads to the lost record, and its way to the order', async (tab)
 scene('a right service is verified by its trace ids, and a wrong address is explained', async (tab) => {
   await tab.open('groups/demo-settlement/audit');
   await tab.page.getByLabel('Match by').fill('trace');
+  await tab.page.getByLabel('Result topics').fill('demo-invoices');
   await tab.page.getByRole('button', { name: 'Audit', exact: true }).click();
   await tab.says('.notice.good', /The rule holds\..*Each passed input has one result/);
   await tab.page.getByLabel('Result topics').fill('demo-none');

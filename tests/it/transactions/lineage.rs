@@ -248,6 +248,7 @@ fn a_repair_sends_each_missing_input_once() {
     check(&broker, "group audit ledger --match key", 1, &["a copy is waiting"]);
     process(&broker, ("invoices", "ledger"), &["key-b"], 7, true);
     check(&broker, "group audit ledger --match key", 0, &["Rule", "4 passed inputs, 0 waiting, and 4 results"]);
+    check(&broker, "group audit invoices --match key", 0, &["Rule", "4 passed inputs, 1 waiting, and 4 results"]);
 
     // In another topic the header means nothing, so this is a second input with the key of one that has its result.
     send(&broker, "orders --json --new-timestamps", &copies.stdout);
