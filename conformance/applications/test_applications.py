@@ -75,6 +75,8 @@ def command_of(toolchains, program):
 def test_verdict(program, command_of, tmp_path, name, version):
     toolchain, *arguments = programs()[name]
     broker = [program, "run", "--chaos", "--set", f"transactions.version={version}"]
+    # The ledger's check counts the aborted records too.
+    broker += ["--allow-aborted-reads"] if name == "ledger" else []
     command = [*broker, "--", sys.executable, "-B", PROGRAMS / "drive.py", name, *command_of(toolchain), *arguments]
     environment = ENVIRONMENT | {"BROKER_BIN": program, "PYTHONPATH": str(CONFORMANCE / "lib")}
     ended = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
