@@ -100,24 +100,20 @@ async fn pass_on(
         let next = std::iter::once(entry).chain(history.ahead().filter(|entry| selection.matches(entry)));
         let upcoming = next.flat_map(|entry| ranges(entry, selection, touched));
         let mut flow = ControlFlow::Continue(());
-        let missing = reader
-            .read_span(&range, upcoming, &mut |_, record| {
-                flow = taker.take(entry, &range, record);
-                flow
-            })
-            .await?;
+        let mut visit = |_: &_, record: &StoredRecord<'_>| {
+            flow = taker.take(entry, &range, record);
+            flow
+        };
+        let missing = reader.read_span(&range, upcoming, &mut visit).await?;
         if flow.is_break() {
             return Ok(flow);
         }
         let place = || format!("{}-{}", range.topic, range.partition);
         let mut spans = entry.read.values().filter_map(|spans| spans.get(range.topic)).flatten();
-        if touched == InputsOrResults::Inputs
-            && spans.any(|span| span.partition == range.partition && span.first.is_none())
-        {
-            taker.doubt(&format!(
-                    "transaction {number} has no known start in {}, so the records are those from the partition's beginning",
-                    place()
-                ));
+        let lacks_start = spans.any(|span| span.partition == range.partition && span.first.is_none());
+        if touched == InputsOrResults::Inputs && lacks_start {
+            let effect = "the records are those from the partition's beginning";
+            taker.doubt(&format!("transaction {number} has no known start in {}, so {effect}", place()));
         } else if let Some(cause) = missing {
             taker.doubt(&format!("records of transaction {number} in {} {}", place(), cause.predicate()));
         }

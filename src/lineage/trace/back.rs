@@ -7,9 +7,9 @@ use oncelog_engine::RecordLocation;
 use oncelog_engine::access::ResourceType;
 use oncelog_engine::history::{HistoryEntry, HistoryRecord, RecordedOutcome, TopicSpans};
 
-use super::narrow::InputMarks;
+use super::narrow::{InputMarks, left_out};
 use super::{HopOutcome, LEAD_MS, RecordFacts, RecordTrace, TraceHop, TraceRule, TraceSearch, TransactionSide};
-use crate::{LineageCaller, LineageError, LineageReader, counted};
+use crate::{LineageCaller, LineageError, LineageReader};
 
 pub async fn back(
     reader: &mut LineageReader,
@@ -109,13 +109,8 @@ impl TraceSearch<'_> {
         let hop = |outcome, why: &str| TraceHop::new(Some(group), outcome, why);
         Ok(match (InputMarks::of(&records).input_of(result), unread) {
             (Some((mark, input)), _) => {
-                let others = records.len() as u64 - 1;
-                let left_out = if others > 0 {
-                    format!("; left out: {} of the transaction", counted(others, "other input"))
-                } else {
-                    String::new()
-                };
-                (hop(HopOutcome::Committed, &format!("the input {}{left_out}", mark.words())), vec![input.clone()])
+                let why = format!("the input {}{}", mark.words(), left_out(records.len() - 1, "other input"));
+                (hop(HopOutcome::Committed, &why), vec![input.clone()])
             }
             (None, Some(cause)) => {
                 (hop(HopOutcome::Unverified, &format!("records of its input {}", cause.predicate())), records)

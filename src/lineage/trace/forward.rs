@@ -11,9 +11,9 @@ use oncelog_engine::history::{
 };
 use oncelog_engine::{Offset, RecordLocation, SortedMap};
 
-use super::narrow::InputMarks;
+use super::narrow::{InputMarks, left_out};
 use super::{HopOutcome, LEAD_MS, RecordFacts, RecordTrace, TraceHop, TraceRule, TraceSearch, TransactionSide};
-use crate::{LineageCaller, LineageError, LineageReader, counted, mover};
+use crate::{LineageCaller, LineageError, LineageReader, mover};
 
 /// Aborts that have sent no offsets are kept for the next commit of their id.
 const KEPT_ABORTS: usize = 256;
@@ -86,15 +86,10 @@ impl ForwardSearch<'_> {
     /// A result can come before its offset, so a rule's hops are added as soon as their record is known.
     async fn apply_rule(&mut self) -> Result<(), LineageError> {
         while let Some(record) = self.search.nodes.get(self.ruled).map(|node| node.record.clone()) {
-            for (group, _) in
-                self.offsets.iter().filter(|(_, all)| all.keys().any(|part| part.topic == record.part.topic))
-            {
+            for (group, _) in self.offsets.iter().filter(|(_, all)| has_topic(all, &record.part)) {
                 if let Some((hop, results)) = self.search.hop_by_rule(group, &record, true).await? {
-                    self.search.add(
-                        self.ruled,
-                        hop,
-                        results.into_iter().filter(|result| !result.is(&record)).collect(),
-                    );
+                    let others = results.into_iter().filter(|result| !result.is(&record));
+                    self.search.add(self.ruled, hop, others.collect());
                 }
             }
             self.ruled += 1;
@@ -159,46 +154,31 @@ impl ForwardSearch<'_> {
         if entry.outcome == RecordedOutcome::Aborted {
             return Ok(vec![hop(HopOutcome::Aborted, &aborted_by(entry), Vec::new())]);
         } else if entry.expired.get(group).is_some_and(|expired| input.is_in(expired, entry)) {
-            return Ok(vec![hop(
-                HopOutcome::Unverified,
-                "it was deleted before this commit, and may not have been read",
-                Vec::new(),
-            )]);
+            let why = "it was deleted before this commit, and may not have been read";
+            return Ok(vec![hop(HopOutcome::Unverified, why, Vec::new())]);
         }
         let inputs = TransactionSide::inputs(self.search.reader, entry, spans).await?;
         let TransactionSide { records: results, unread } = TransactionSide::results(self.search.reader, entry).await?;
         let marks = InputMarks::of(&inputs.records);
-        let shared =
-            |result: &RecordFacts| marks.input_of(result).filter(|(_, found)| found.is(input)).map(|(mark, _)| mark);
+        let shared = |result: &RecordFacts| marks.shared(input, result);
         let own: Vec<RecordFacts> = results.iter().filter(|result| shared(result).is_some()).cloned().collect();
         // Among several inputs, one that has results of its own has no claim to the rest.
         let has_claim = own.is_empty() || inputs.records.len() == 1;
         let rest: Vec<RecordFacts> =
             results.iter().filter(|result| has_claim && marks.input_of(result).is_none()).cloned().collect();
-        let others = (results.len() - own.len() - rest.len()) as u64;
-        let mut remark = if others > 0 {
-            format!("; left out: {} of the transaction", counted(others, "other result"))
-        } else {
-            String::new()
-        };
+        let mut remark = left_out(results.len() - own.len() - rest.len(), "other result");
         remark.extend(unread.map(|cause| format!("; some of its results {}", cause.predicate())));
         let mut hops = Vec::new();
         if let Some(mark) = own.iter().filter_map(shared).min() {
-            hops.push(hop(
-                HopOutcome::Committed,
-                &format!("a result {}{}", mark.words(), std::mem::take(&mut remark)),
-                own,
-            ));
+            let why = format!("a result {}{}", mark.words(), std::mem::take(&mut remark));
+            hops.push(hop(HopOutcome::Committed, &why, own));
         } else {
             self.add_abort(at, input, &marks, entry, group).await?;
         }
         let outcome = if unread.is_some() { HopOutcome::Unverified } else { HopOutcome::Passed };
         if !rest.is_empty() {
-            hops.push(hop(
-                outcome,
-                &format!("these were written by the same transaction, and may belong to other input{remark}"),
-                rest,
-            ));
+            let why = format!("these were written by the same transaction, and may belong to other input{remark}");
+            hops.push(hop(outcome, &why, rest));
         } else if hops.is_empty() {
             hops.push(hop(outcome, &format!("the transaction wrote nothing with its trace id or key{remark}"), rest));
         }
@@ -218,14 +198,9 @@ impl ForwardSearch<'_> {
             |abort: &HistoryEntry| abort.id == commit.id && Some(abort.ended_unix_ms) >= input.timestamp_unix_ms;
         let Some((number, abort)) = self.aborts.iter().rfind(|(_, abort)| is_candidate(abort)) else { return Ok(()) };
         let results = TransactionSide::results(self.search.reader, abort).await?;
-        if let Some((mark, _)) =
-            results.records.iter().filter_map(|result| marks.input_of(result)).find(|(_, found)| found.is(input))
-        {
-            let hop = TraceHop::new(
-                Some(group),
-                HopOutcome::Aborted,
-                format!("an aborted result {}; {}", mark.words(), aborted_by(abort)),
-            );
+        if let Some(mark) = results.records.iter().find_map(|result| marks.shared(input, result)) {
+            let why = format!("an aborted result {}; {}", mark.words(), aborted_by(abort));
+            let hop = TraceHop::new(Some(group), HopOutcome::Aborted, why);
             self.search.add(at, hop.in_transaction(*number, abort, self.search.caller), Vec::new());
         }
         Ok(())
@@ -258,8 +233,7 @@ impl ForwardSearch<'_> {
         let mut hops = Vec::new();
         for (at, node) in self.search.nodes.iter().enumerate() {
             let part = &node.record.part;
-            for (group, all) in self.offsets.iter().filter(|(_, all)| all.keys().any(|other| other.topic == part.topic))
-            {
+            for (group, all) in self.offsets.iter().filter(|(_, all)| has_topic(all, part)) {
                 let own = || node.hops.iter().map(|(hop, _)| hop).filter(|hop| hop.group.as_ref() == Some(group));
                 let last = own().map(|hop| hop.outcome).rfind(|outcome| *outcome != HopOutcome::Aborted);
                 let (outcome, why) = match all.get(part) {
@@ -288,6 +262,10 @@ impl ForwardSearch<'_> {
         }
         is_explained
     }
+}
+
+fn has_topic(offsets: &SortedMap<PartitionName, Offset>, part: &PartitionName) -> bool {
+    offsets.keys().any(|other| other.topic == part.topic)
 }
 
 fn aborted_by(entry: &HistoryEntry) -> String {

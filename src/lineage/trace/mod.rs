@@ -272,11 +272,8 @@ impl<'a> TraceSearch<'a> {
         let count = records.len().min(room);
         hop.more = records.len() - count;
         node.hops.push((hop, first..first + count));
-        self.nodes.extend(records.into_iter().take(count).map(|record| TraceNode {
-            record,
-            depth,
-            ..Default::default()
-        }));
+        let node = |record| TraceNode { record, depth, ..TraceNode::default() };
+        self.nodes.extend(records.into_iter().take(count).map(node));
     }
 
     /// Returns what the group's audit says of the record, with the records of the other side, if a rule applies.

@@ -3,6 +3,7 @@
 use oncelog_engine::SortedMap;
 
 use super::RecordFacts;
+use crate::counted;
 
 /// What a result has in common with exactly one input, in the order of preference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,6 +41,10 @@ impl<'a> InputMarks<'a> {
     pub(super) fn input_of(&self, result: &RecordFacts) -> Option<(SharedMark, &'a RecordFacts)> {
         marks(result).find_map(|(kind, mark)| Some((kind, (*self.0.get(&mark)?)?)))
     }
+
+    pub(super) fn shared(&self, input: &RecordFacts, result: &RecordFacts) -> Option<SharedMark> {
+        self.input_of(result).filter(|(_, found)| found.is(input)).map(|(mark, _)| mark)
+    }
 }
 
 impl SharedMark {
@@ -50,4 +55,8 @@ impl SharedMark {
             Self::Both => "has the same trace id and key",
         }
     }
+}
+
+pub(super) fn left_out(count: usize, noun: &str) -> String {
+    if count == 0 { String::new() } else { format!("; left out: {} of the transaction", counted(count as u64, noun)) }
 }
