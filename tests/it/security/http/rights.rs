@@ -41,7 +41,7 @@ const CONSOLE: &[Route] = &[
     ("GET /v1/history", "", HISTORY, 200),
     ("GET /v1/history-summary", "", HISTORY, 200),
     ("GET /v1/history/0", "", HISTORY, 404),
-    ("GET /v1/groups/mine/audit", "", "Describe cluster, Read topic __transactions, Describe group mine", 200),
+    ("GET /v1/groups/mine/audit", "", "Describe group mine", 200),
     ("GET /v1/trace?record=mine:0:0", "", "Describe cluster, Read topic __transactions, Read topic mine", 200),
     ("GET /v1/quotas", "", "DescribeConfigs cluster", 200),
     ("GET /v1/groups", "", "", 200),
@@ -187,7 +187,7 @@ fn no_answer_names_or_counts_what_the_user_may_not_describe() {
             assert!(!answer.contains("secret"), "{line}: {answer}");
         }
     }
-    assert_eq!(telling, 14, "so many routes name it to an operator");
+    assert_eq!(telling, 15, "so many routes name it to an operator");
     let get = |path: &str| ok(console(&broker, &[&cookie], &format!("GET /v1/{path}"), ""));
     for path in
         ["topics?limit=1", "groups?limit=1", "transactions?limit=1", "partitions/blocked", "topics/mine/readers"]
