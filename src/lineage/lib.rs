@@ -32,7 +32,7 @@ pub enum LineageError {
     Spill(#[from] io::Error),
 }
 
-/// Whoever asks for an audit or a trace.
+/// The rights and the callbacks of the caller of an audit or a trace.
 #[derive(Clone, Copy)]
 pub struct LineageCaller<'a> {
     /// The history names everything, and the answer only what this allows.
