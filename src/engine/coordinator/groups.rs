@@ -213,6 +213,7 @@ impl CoordinatorState {
         }
         self.groups.remove(id.clone());
         self.observed.overtakings.remove(id);
+        self.observed.exits.remove(id);
         self.take_off_record(id);
         self.rows.put(RowKey::Group(id.clone()), None);
     }

@@ -1,10 +1,10 @@
-//! What the coordinator remembers only to explain an application's mistakes. It is not stored, and no Kafka request's
-//! outcome depends on it.
+//! What the coordinator remembers only to explain an application's mistakes. It is not stored. No Kafka request's
+//! outcome depends on it, except that a group without offsets is kept a little longer.
 
 use super::OffsetKey;
 use super::clients::{LastAbort, RecentTakeovers};
 use super::overtaking::OvertakingCommit;
-use super::signs::AbortRun;
+use super::signs::{AbortRun, ExitRun};
 use crate::counts::without;
 use crate::{GroupId, Offset, SortedMap, TransactionalId};
 
@@ -21,6 +21,7 @@ pub(super) struct Observed {
     /// The aborts that would have moved an offset, and the value at which that offset has stayed.
     pub(super) offset_aborts: Notes<OffsetKey, (AbortRun, Offset)>,
     pub(super) overtakings: Notes<GroupId, OvertakingCommit>,
+    pub(super) exits: Notes<GroupId, ExitRun>,
 }
 
 /// A table of at most [`MAX_BYTES`]. It starts again when it is full, so old entries never keep new ones out.

@@ -472,7 +472,10 @@ impl CoordinatorState {
             self.record_moves(before, OffsetMoveCause::Expiry, None, now);
             self.remove_orphaned_windows(&id);
             let empty = self.parts_with_offsets(&id).is_empty() && self.windows_of(&id).next().is_none();
-            if empty && self.groups.get(&id).is_some_and(AnyGroup::is_removable) {
+            if empty
+                && self.groups.get(&id).is_some_and(AnyGroup::is_removable)
+                && !self.is_just_left(&id, retention_ms, now)
+            {
                 self.remove_group(&id);
             }
         }

@@ -14,7 +14,7 @@ use crate::{GroupId, Now, PartitionId, SortedMap, SortedSet, TransactionalId};
 pub(super) const PROGRESS_MS: i64 = 60_000;
 /// A rebalance or a restart explains fewer aborts than this.
 const MIN_ABORTS: u32 = 3;
-/// A run of aborts is over after this time without one. Kubernetes restarts a crashing program every five minutes.
+/// A run of aborts or exits is over after this time without one. Kubernetes restarts a crashing program every five minutes.
 const RUN_ENDS_MS: i64 = 360_000;
 /// Only this many partitions of an aborted transaction are noted, so that it does not fill the table.
 const MAX_NOTED_PARTS: usize = 16;
@@ -60,6 +60,12 @@ impl AbortRun {
     }
 }
 
+/// The times that a group has lost its last member, with no move of its offsets between them.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ExitRun {
+    last_mono_ms: i64,
+}
+
 impl GroupProgress {
     /// Adds what the connections of its members show. A Fetch names no group.
     pub fn note_rewinds(&mut self, clients: &[(ClientIdentity, Vec<ConsumerRewind>)]) {
@@ -101,6 +107,17 @@ impl CoordinatorState {
             let name_bytes = key.group.as_str().len().saturating_add(id.as_str().len());
             self.observed.offset_aborts.put(key, (run, offset), name_bytes);
         }
+    }
+
+    /// Counts that the group has lost its last member.
+    pub fn count_exit(&mut self, id: &GroupId, now: Now) {
+        self.observed.exits.put(id.clone(), ExitRun { last_mono_ms: now.mono_ms }, id.as_str().len());
+    }
+
+    /// Whether the group's program may be between two starts, or its operator about to give it offsets.
+    pub(super) fn is_just_left(&self, id: &GroupId, retention_ms: i64, now: Now) -> bool {
+        let kept_ms = RUN_ENDS_MS.min(retention_ms);
+        self.observed.exits.get(id).is_some_and(|run| now.mono_ms.saturating_sub(run.last_mono_ms) < kept_ms)
     }
 
     /// Ends the id's run of aborts, because a commit of it is stored.

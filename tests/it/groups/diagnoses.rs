@@ -54,6 +54,10 @@ impl Scene {
         }
     }
 
+    fn leave(&mut self, member: &Member) {
+        assert_eq!(self.client.leave("g", member), 0);
+    }
+
     /// Lets time pass while the member sends heartbeats.
     fn pass(&mut self, member: &Member, seconds: i64) {
         for _ in 0..seconds {
@@ -122,6 +126,23 @@ fn consumers_without_membership_are_not_called_stopped_while_they_commit() {
     scene.check("unknown", &["assign their partitions themselves"]);
     scene.clock.advance(60_000);
     scene.check("stopped", &[]);
+}
+
+#[test]
+fn a_group_without_offsets_outlasts_its_last_member_by_some_minutes() {
+    let mut scene = Scene::new();
+    let member = scene.join(&[0, 1]);
+    scene.leave(&member);
+    // A group that never had a member or an offset shows when a sweep has passed.
+    let sweep = |scene: &mut Scene, after_ms| {
+        assert_eq!(scene.client.offset_commit("z", &Member::default(), "out", 0, 0), 0);
+        assert_eq!(scene.client.delete_topic("out"), 0);
+        scene.clock.advance(after_ms);
+        until("the sweep", || !told(&scene.broker, "group list").contains("\nz "));
+        assert_eq!(scene.client.create_topic("out", 1), 0);
+        told(&scene.broker, "group list").contains("\ng ")
+    };
+    assert_eq!([sweep(&mut scene, 300_000), sweep(&mut scene, 120_000)], [true, false]);
 }
 
 #[test]

@@ -173,7 +173,14 @@ impl Coordinator {
             AfterCommit::Fenced(fencing) => self.on_fenced(&fencing),
             AfterCommit::Overtaken(overtaking) => self.on_overtaken(&overtaking),
             AfterCommit::Observed { group, client, observation } => self.on_observed(&group, client, observation),
-            AfterCommit::Emit(event) => self.events.emit(&event),
+            AfterCommit::Emit(event) => {
+                if let Event::MemberLost { group, departure } = &event
+                    && departure.members_left == 0
+                {
+                    self.state.count_exit(group, now);
+                }
+                self.events.emit(&event);
+            }
         }
     }
 }
