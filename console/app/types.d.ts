@@ -58,7 +58,7 @@ export type Holder = Owner & { started_unix_ms: number, time_left_ms: number | n
 export type Sent = { topic: string, partition: number, offset: number, transactional_id: string | null, producer_epoch?: number, state?: string, time_left_ms?: number };
 
 export type Lag = { lag_stable: number | null, lag_high_watermark: number | null, left_records: number | null };
-export type Diagnosis = 'well' | 'idle' | 'held' | 'slow' | 'stopped' | 'rebalancing' | 'dropping' | 'not_ready' | 'redrive' | 'aborting' | 'retrying' | 'away' | 'waiting' | 'unassigned' | 'missed' | 'unknown';
+export type Diagnosis = 'well' | 'idle' | 'held' | 'slow' | 'stopped' | 'rebalancing' | 'dropping' | 'not_ready' | 'redrive' | 'aborting' | 'retrying' | 'restarting' | 'ahead' | 'expiring' | 'away' | 'waiting' | 'unassigned' | 'missed' | 'unknown';
 export type GroupCause = { diagnosis: Diagnosis, message: string, instance_id: string | null };
 export type Group = Lag & { group_id: string, group_type: string, diagnosis: Diagnosis, members: number, topics: string[] };
 export type Member = { member_id: string, client_id: string, address: string, partitions: [topic: string, partitions: number[]][], shared_topics: string[] };

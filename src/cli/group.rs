@@ -243,6 +243,9 @@ fn why_stuck(status: &GroupStatus) -> Vec<String> {
         | Diagnosis::Well
         | Diagnosis::Aborting
         | Diagnosis::Retrying
+        | Diagnosis::Restarting
+        | Diagnosis::Ahead
+        | Diagnosis::Expiring
         | Diagnosis::Away
         | Diagnosis::Waiting
         | Diagnosis::Unassigned

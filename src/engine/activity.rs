@@ -47,7 +47,7 @@ impl Sent {
 
 /// A consumer keeps going back to one offset. A program that fails on a record before it has sent anything shows the
 /// broker nothing else, because its client aborts an empty transaction without a request.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsumerRewind {
     pub part: PartitionId,
     pub offset: Offset,
@@ -158,6 +158,9 @@ pub struct ClientList {
     pub items: Vec<ClientSummary>,
     /// Whether no client was left out for lack of room.
     pub is_complete: bool,
+    /// Only a follower's report has them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rewinds: Vec<(ClientIdentity, Vec<ConsumerRewind>)>,
 }
 
 impl ClientList {
@@ -186,7 +189,7 @@ impl ClientList {
             bytes = next;
             all.insert(summary.identity.clone(), summary);
         }
-        Self { items: all.into_values().collect(), is_complete }
+        Self { items: all.into_values().collect(), is_complete, rewinds: Vec::new() }
     }
 
     pub fn encode(&self) -> String {

@@ -11,7 +11,7 @@ pub type Offset = i64;
 pub type Epoch = i16;
 
 /// A partition's internal id. It is never reused, so a recreated topic shares no state with the deleted one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct PartitionId(pub i64);
 
 /// A topic's UUID.

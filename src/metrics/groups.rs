@@ -57,6 +57,7 @@ pub(super) struct Groups {
     members: IntGauge,
     state_bytes: Gauges<KeptState>,
     state_limit: IntGauge,
+    state_shares: GaugeVec,
     lag: GaugeVec,
     held: GaugeVec,
     active: GaugeVec,
@@ -93,6 +94,11 @@ impl Groups {
                 "kind",
             )?,
             state_limit: registrar.int_gauge("state_limit_bytes", "The setting memory.state_bytes")?,
+            state_shares: registrar.open_gauges(
+                "state_used_ratio",
+                "How much of its limit in bytes or in number a kind of state has taken; at 1, more of it is refused",
+                &["kind"],
+            )?,
             lag: registrar.open_gauges("group_lag_records", lag, &["group", "to"])?,
             held: registrar.open_gauges("group_held_records", held, &["group"])?,
             active: registrar.open_gauges("group_active", active, &["group"])?,
@@ -201,6 +207,13 @@ impl Metrics {
     pub fn set_state_bytes(&self, bytes: &[u64], limit: u64) {
         KeptState::ALL.iter().zip(bytes).for_each(|(kind, bytes)| self.groups.state_bytes.set(*kind, count(*bytes)));
         self.groups.state_limit.set(count(limit));
+    }
+
+    /// `thousandths` has the same order.
+    pub fn set_state_shares(&self, thousandths: &[u64]) {
+        for (kind, share) in KeptState::ALL.iter().zip(thousandths) {
+            self.groups.state_shares.with_label_values(&[kind.text()]).set(*share as f64 / 1_000.0);
+        }
     }
 
     pub fn set_groups(&self, states: &[(GroupState, u64)], members: u64) {

@@ -20,6 +20,7 @@ const MAX_TOPICS: usize = 10;
 pub struct ServiceGauges {
     pub diagnosis: Diagnosis,
     pub stalled_ms: i64,
+    pub longest_run_ms: i64,
     /// The age of the lag in each topic.
     pub ages_ms: Vec<(TopicName, i64)>,
 }
@@ -29,6 +30,7 @@ pub(super) struct Services {
     ages: PairFamily<Gauge>,
     diagnoses: PairFamily<Gauge>,
     stalled: GaugeVec,
+    runs: GaugeVec,
     /// Keeps a scrape from seeing a partial update.
     pub(super) filling: Mutex<()>,
 }
@@ -39,10 +41,12 @@ impl Services {
         let diagnoses = "1 for the diagnosis that `oncelog group list` gives a group";
         let stalled =
             "How long a running group has not moved its offset in a partition in which records wait, worst partition";
+        let runs = "The longest time for which a group has run without a break since this broker has started";
         Ok(Self {
             ages: registrar.open_pairs("group_lag_seconds", ages, ["group", "topic"], Gauge::with_opts)?,
             diagnoses: registrar.open_pairs("group_diagnosis", diagnoses, ["group", "diagnosis"], Gauge::with_opts)?,
             stalled: registrar.open_gauges("group_stalled_seconds", stalled, &["group"])?,
+            runs: registrar.open_gauges("group_longest_run_seconds", runs, &["group"])?,
             filling: Mutex::default(),
         })
     }
@@ -51,15 +55,17 @@ impl Services {
 impl Metrics {
     /// Replaces all values. The groups must be among those that [`Self::set_group_lag`] has returned.
     pub fn set_services(&self, groups: Vec<(GroupId, ServiceGauges)>) -> Result<(), Error> {
-        let Services { ages, diagnoses, stalled, filling } = &self.services;
+        let Services { ages, diagnoses, stalled, runs, filling } = &self.services;
         let _held = filling.lock();
         ages.retain(|_| false);
         diagnoses.retain(|_| false);
         stalled.reset();
-        for (group, ServiceGauges { diagnosis, stalled_ms, mut ages_ms }) in groups {
+        runs.reset();
+        for (group, ServiceGauges { diagnosis, stalled_ms, longest_run_ms, mut ages_ms }) in groups {
             let group = group.as_str();
             diagnoses.get([group, &diagnosis.to_string()])?.set(1.0);
             stalled.get_metric_with_label_values(&[group])?.set(seconds(stalled_ms));
+            runs.get_metric_with_label_values(&[group])?.set(seconds(longest_run_ms));
             ages_ms.sort_by_key(|(_, age_ms)| Reverse(*age_ms));
             for (rank, (topic, age_ms)) in ages_ms.iter().enumerate().take(MAX_TOPICS + 1) {
                 ages.get([group, if rank < MAX_TOPICS { topic.as_str() } else { OTHER }])?.set(seconds(*age_ms));

@@ -168,6 +168,7 @@ fn each_measurement_updates_its_series() {
         (|m| m.compaction_finished(), "oncelog_compaction_passes_total"),
         (|m| m.set_compaction_delay(1_000), "oncelog_compaction_delay_seconds"),
         (|m| m.set_state_bytes(&[0, 0, 1], 0), "oncelog_state_bytes{kind=\"offsets\"}"),
+        (|m| m.set_state_shares(&[0, 1_000]), "oncelog_state_used_ratio{kind=\"groups\"}"),
         (|m| m.set_state_bytes(&[], 1), "oncelog_state_limit_bytes"),
         (|m| m.set_dirty_bytes(1), "oncelog_compaction_dirty_bytes"),
         (|m| m.set_uncleanable_partitions(1), "oncelog_compaction_failed_partitions"),

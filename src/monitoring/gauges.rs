@@ -191,6 +191,7 @@ impl BrokerMonitor {
         if let Err(error) = metrics.set_streams_groups(&gauges.streams) {
             tracing::error!(%error, "the metrics of streams groups cannot be set");
         }
+        metrics.set_state_shares(&gauges.state_shares);
         metrics.set_owed_letters(gauges.owed_letters);
         metrics.set_state_bytes(&gauges.state_bytes, to_u64(self.config.memory.state_bytes));
     }

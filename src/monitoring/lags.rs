@@ -41,8 +41,8 @@ impl GroupOffsets {
         let GroupProgress { offsets, pending, reads, .. } = group;
         let topics = group.whole_topics(catalog);
         let held = pending.iter().filter(|(_, txn)| txn.age_ms >= LONG_HELD_MS).map(|(part, _)| *part).collect();
-        let is_active =
-            reads.has_members || offsets.values().any(|seen| wall_ms.saturating_sub(seen.at_wall_ms) < ACTIVE_MS);
+        let has_committed = || offsets.values().any(|seen| wall_ms.saturating_sub(seen.at_wall_ms) < ACTIVE_MS);
+        let is_active = !group.is_batch_job && (reads.has_members || has_committed());
         (!topics.is_empty() || !offsets.is_empty()).then(|| Self {
             topics,
             offsets: offsets.clone(),

@@ -50,6 +50,9 @@ struct WatchedGroup {
     stalls: SortedMap<PartitionId, Stall>,
     /// The last time at which there was time left after the group's searches.
     searched_mono_ms: i64,
+    /// The first of the samples in a row at which it has been running.
+    runs_since_mono_ms: Option<i64>,
+    longest_run_ms: i64,
 }
 
 /// Records have waited at a committed offset.
@@ -65,6 +68,7 @@ struct SampledPartition {
     topic: TopicName,
     ends: LogEnds,
     is_held_long: bool,
+    retention_ms: Option<i64>,
     /// It is `None` if the partition is not open.
     log: Option<ReadableLog>,
     /// The searches of the last sample, and those that this one has needed.
@@ -114,12 +118,13 @@ impl BrokerMonitor {
             if Instant::now() < deadline {
                 watched.searched_mono_ms = now.mono_ms;
             }
+            let longest_run_ms = watched.note_run(&group, now.mono_ms);
             if lags.values().all(|lag| lag.lag_stable.is_some()) {
                 let is_dropping = dropping.contains(&group.id);
                 let diagnosis =
                     if is_dropping { Diagnosis::Dropping } else { group.diagnose(&lags, &catalog).diagnosis };
                 let stalled_ms = watched.pass(&group, &group.due_parts(&lags, diagnosis, &catalog), passed_ms);
-                gauges.push((group.id.clone(), ServiceGauges { diagnosis, stalled_ms, ages_ms }));
+                gauges.push((group.id.clone(), ServiceGauges { diagnosis, stalled_ms, longest_run_ms, ages_ms }));
             }
             watch.groups.insert(group.id, watched);
         }
@@ -143,13 +148,18 @@ impl BrokerMonitor {
         now: Now,
     ) -> SortedMap<PartitionId, SampledPartition> {
         let place = |(part, ends): (PartitionId, LogEnds)| {
-            let topic = catalog.part(part)?.0.name.clone();
+            let (topic, _) = catalog.part(part)?;
+            let retention_ms = self.broker.retention_ms(topic);
+            let topic = topic.name.clone();
             let is_held_long = self.broker.router().partitions.slot(part)?.shared.published().is_held_long(now.wall_ms);
             let log = self.broker.reader().readable_now(part).and_then(Result::ok);
             let earlier =
                 searches.remove(&part).filter(|(layout, _)| log.as_ref().is_some_and(|log| log.layout() == *layout));
             let earlier = earlier.map(|(_, searches)| searches).unwrap_or_default();
-            Some((part, SampledPartition { topic, ends, is_held_long, log, earlier, searches: Searches::new() }))
+            Some((
+                part,
+                SampledPartition { topic, ends, is_held_long, retention_ms, log, earlier, searches: Searches::new() },
+            ))
         };
         ends.into_iter().filter_map(place).collect()
     }
@@ -185,13 +195,20 @@ impl BrokerMonitor {
                 Some(oldest) => *oldest = oldest.zip(lag.age_ms()).map(|(oldest, age_ms)| oldest.max(age_ms)),
                 None => drop(ages.insert(place.topic.clone(), lag.age_ms())),
             }
-            lags.insert(part, lag);
+            lags.insert(part, PartitionLag { retention_ms: place.retention_ms, ..lag });
         }
         (lags, ages.into_iter().filter_map(|(topic, age_ms)| Some((topic, age_ms?))).collect())
     }
 }
 
 impl WatchedGroup {
+    /// Returns the longest time for which the group has run without a break.
+    fn note_run(&mut self, group: &GroupProgress, mono_ms: i64) -> i64 {
+        self.runs_since_mono_ms = group.is_running().then(|| self.runs_since_mono_ms.unwrap_or(mono_ms));
+        self.longest_run_ms = self.longest_run_ms.max(mono_ms - self.runs_since_mono_ms.unwrap_or(mono_ms));
+        self.longest_run_ms
+    }
+
     /// Lets time pass, and returns the longest stall among the partitions that are due. A stall ends only when its offset
     /// moves, so a program that keeps restarting does not begin again at 0.
     fn pass(&mut self, group: &GroupProgress, due: &SortedSet<PartitionId>, passed_ms: i64) -> i64 {

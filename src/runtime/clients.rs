@@ -20,6 +20,8 @@ const NAME_CHARS: usize = 256;
 const MAX_CLOSED: usize = 256;
 const LIST_BYTES: usize = 4 << 20;
 const REPORT_BYTES: usize = 512 << 10;
+/// A report has so many connections that keep going back, and so many partitions of each.
+const REPORTED_REWINDS: usize = 16;
 /// A follower reports every two seconds.
 const REPORT_LASTS: Duration = Duration::from_secs(10);
 
@@ -107,7 +109,10 @@ impl ClientRegistry {
 
     /// Encodes a follower's list for its leader.
     pub fn report(&self, mono_ms: i64) -> String {
-        ClientList::of(self.own(mono_ms), REPORT_BYTES).encode()
+        let mut rewinds = self.own_rewinds(mono_ms);
+        rewinds.truncate(REPORTED_REWINDS);
+        rewinds.iter_mut().for_each(|(_, all)| all.truncate(REPORTED_REWINDS));
+        ClientList { rewinds, ..ClientList::of(self.own(mono_ms), REPORT_BYTES) }.encode()
     }
 
     pub fn take_report(&self, follower: [u8; 32], report: String) {
@@ -118,19 +123,31 @@ impl ClientRegistry {
 
     /// Lists the clients of all brokers that `keeps` accepts. It can take some milliseconds.
     pub fn list(&self, keeps: &dyn Fn(&ClientSummary) -> bool, mono_ms: i64) -> ClientList {
-        let reports: Vec<_> = self.reports.lock().values().cloned().collect();
-        let current = reports.iter().filter(|(at, _)| at.elapsed() < REPORT_LASTS);
-        let reported: Vec<Option<ClientList>> = current.map(|(_, report)| ClientList::decode(report)).collect();
+        let reported: Vec<Option<ClientList>> =
+            self.current_reports().iter().map(|it| ClientList::decode(it)).collect();
         let are_complete = reported.iter().all(|list| list.as_ref().is_some_and(|list| list.is_complete));
         let all = self.own(mono_ms).chain(reported.into_iter().flatten().flat_map(|list| list.items));
         let list = ClientList::of(all.filter(keeps), LIST_BYTES);
         ClientList { is_complete: list.is_complete && are_complete, ..list }
     }
 
+    fn current_reports(&self) -> Vec<Arc<str>> {
+        let reports = self.reports.lock();
+        reports.values().filter(|(at, _)| at.elapsed() < REPORT_LASTS).map(|(_, report)| Arc::clone(report)).collect()
+    }
+
+    /// Returns those on all brokers. Few reports have any, and the others are not decoded.
     pub(crate) fn rewinds(&self, mono_ms: i64) -> Vec<(ClientIdentity, Vec<ConsumerRewind>)> {
+        let reports = self.current_reports().into_iter().filter(|report| report.contains("\"rewinds\":"));
+        let reported = reports.filter_map(|report| ClientList::decode(&report)).flat_map(|list| list.rewinds);
+        self.own_rewinds(mono_ms).into_iter().chain(reported).collect()
+    }
+
+    fn own_rewinds(&self, mono_ms: i64) -> Vec<(ClientIdentity, Vec<ConsumerRewind>)> {
         let open = self.open.lock();
         let rewound = open.values().filter(|connection| connection.has_rewound.load(Ordering::Relaxed));
-        rewound.filter_map(|it| Some((it.identity()?, it.activity().rewinds(mono_ms).collect()))).collect()
+        let all = rewound.filter_map(|it| Some((it.identity()?, Vec::from_iter(it.activity().rewinds(mono_ms)))));
+        all.filter(|(_, rewinds)| !rewinds.is_empty()).collect()
     }
 
     pub fn set_gauges(&self, metrics: &Metrics) {

@@ -52,6 +52,7 @@ const pendingIn = (txn) => html`<p>Its offsets are pending in ${transactionOf(tx
 const CAUSES = {
   aborting: ['Its transactions keep aborting.', 'bad'], retrying: ['A consumer keeps rereading a record.', 'bad'], away: ['A member is away.', 'bad'], waiting: ['A rebalance waits for a member.', 'open'],
   unassigned: ['Nobody reads some partitions.', 'bad'], missed: ['The group has missed records.', 'bad'], unknown: ['The group is late.', 'open'],
+  restarting: ['Its program keeps restarting.', 'bad'], ahead: ['An offset lies beyond the end.', 'bad'], expiring: ['Unread records expire soon.', 'bad'],
 };
 
 /** What the broker has found, in its own sentences. @param {{ group: T.GroupDetail, onRemove: (instance: string) => void }} props */
@@ -79,6 +80,7 @@ function Why({ group }) {
   if (waits.length > 0) return html`<${Notice} kind="open">${held}</${Notice}>`;
   if (CAUSES[group.diagnosis]) return null;
   if (group.offsets.every((each) => each.committed_offset === null)) return html`<${Notice}><p><strong>The group has committed no offsets.</strong> A member starts where its settings say.${own > 0 && ` From the beginning, ${counted(own, 'offset is', 'offsets are')} ready to be read.`}</p></${Notice}>`;
+  if (group.diagnosis === 'idle' && own > 0) return html`<${Notice}><p><strong>The batch job is not running.</strong> ${counted(own, 'offset waits', 'offsets wait')} for its next run.</p></${Notice}>`;
   const unknown = group.offsets.filter((each) => left(each) === null && each.high_watermark !== 0).length;
   if (unknown > 0) return html`<${Notice}><p><strong>The lag is unknown in ${counted(unknown, 'partition')}.</strong> The group has not committed an offset there yet, or the partition cannot be read.${own > 0 && ` In the other partitions, the lag is ${counted(own, 'offset')}.`}</p></${Notice}>`;
   return html`<${Notice} kind=${group.share?.dead_letters?.problem ? '' : 'good'}><p><strong>The group keeps up.</strong> ${own === 0 ? 'It has read every available record.' : `Its lag is ${counted(own, 'offset')}.`}</p></${Notice}>`;

@@ -14,9 +14,10 @@ import { count, countOrUnknown, GROUP_TYPES } from '../words.js';
 
 /** @type {Record<T.Diagnosis, [words: string, tone: string]>} */
 const VERDICTS = {
-  well: ['keeps up', ''], idle: ['no members, nothing to read', ''], held: ['waits for a transaction', 'open-text'], slow: ['falls behind', 'open-text'], stopped: ['no consumer running', 'bad-text'], rebalancing: ['keeps rebalancing', 'bad-text'],
+  well: ['keeps up', ''], idle: ['no members, nothing due', ''], held: ['waits for a transaction', 'open-text'], slow: ['falls behind', 'open-text'], stopped: ['no consumer running', 'bad-text'], rebalancing: ['keeps rebalancing', 'bad-text'],
   dropping: ['drops records', 'bad-text'], not_ready: ['not ready', 'bad-text'], redrive: ['tracks a redrive', ''],
   aborting: ['keeps aborting', 'bad-text'], retrying: ['rereads a record', 'bad-text'], away: ['a member is away', 'bad-text'], waiting: ['waits for a member', 'open-text'], unassigned: ['partitions unassigned', 'bad-text'], missed: ['unread records deleted', 'bad-text'], unknown: ['late, cause unknown', 'open-text'],
+  restarting: ['keeps restarting', 'bad-text'], ahead: ['offset beyond the end', 'bad-text'], expiring: ['unread records expire soon', 'bad-text'],
 };
 
 /** @type {T.Column<T.Group>[]} */

@@ -1,7 +1,7 @@
 //! Finds the causes of a group's standstill that name a member, a partition or a transactional id, and puts each into
 //! sentences that say what the broker has seen and what it only suspects.
 
-use super::diagnosis::{Diagnosis, DiagnosisCause, MAX_NAMED, PartitionLag, PartitionLags, SLOW_MS};
+use super::diagnosis::{Diagnosis, DiagnosisCause, MAX_NAMED, PartitionLag, PartitionLags, PendingTxn, SLOW_MS};
 use super::groups::AssignmentMode;
 use super::offsets::GroupProgress;
 use super::signs::AbortRun;
@@ -23,7 +23,8 @@ pub(super) struct Evidence<'a> {
 
 impl Evidence<'_> {
     pub(super) fn causes(&self) -> Vec<DiagnosisCause> {
-        let mut causes: Vec<DiagnosisCause> = self.aborts().or_else(|| self.retries()).into_iter().collect();
+        let mut causes: Vec<DiagnosisCause> =
+            self.aborts().or_else(|| self.retries()).or_else(|| self.restarts()).into_iter().collect();
         causes.extend(self.group.signs.waits.iter().take(MAX_NAMED).map(awaited_member));
         let unassigned = self.unassigned_parts(true);
         if !unassigned.is_empty() {
@@ -39,6 +40,8 @@ impl Evidence<'_> {
             causes.extend(self.standstill());
         }
         causes.extend(self.deletions());
+        causes.extend(self.threats());
+        causes.extend(self.group.signs.own_transactions.iter().map(own_transaction));
         causes
     }
 
@@ -91,6 +94,42 @@ impl Evidence<'_> {
             self.places(unread().map(|rewind| rewind.part), offset)
         );
         Some(DiagnosisCause::new(Diagnosis::Retrying, message))
+    }
+
+    fn restarts(&self) -> Option<DiagnosisCause> {
+        let exits = self.group.signs.exits.filter(|_| !self.group.is_batch_job)?;
+        let mut unread = self.parts_where(|lag| lag.readable() > Some(0)).peekable();
+        unread.peek()?;
+        let message = format!(
+            "The group has lost its last member {exits} times in a row, and no offset has moved meanwhile. It stands at {}. The \
+             application may fail on the same record each time, so look at its log.",
+            self.positions(unread)
+        );
+        Some(DiagnosisCause::new(Diagnosis::Restarting, message))
+    }
+
+    /// Returns what is about to cost the group some input.
+    fn threats(&self) -> Vec<DiagnosisCause> {
+        let mut causes = Vec::new();
+        let beyond: Vec<PartitionId> = self.parts_where(|lag| lag.passed_end.is_some()).collect();
+        if let Some(end) = beyond.first().and_then(|part| self.lags.get(part)?.passed_end) {
+            let message = format!(
+                "The group stands beyond the end of its log, at {}. The first of these logs ends at {end}. A consumer that \
+                 starts there goes on where auto.offset.reset says, and can skip records, so reset the offsets.",
+                self.positions(beyond.into_iter())
+            );
+            causes.push(DiagnosisCause::new(Diagnosis::Ahead, message));
+        }
+        let mut expiring = self.parts_where(PartitionLag::is_expiring).peekable();
+        if expiring.peek().is_some() {
+            let message = format!(
+                "Retention will soon delete records that the group has not read. The next ones, at {}, have less than a \
+                 fifth of their topic's retention.ms left.",
+                self.positions(expiring)
+            );
+            causes.push(DiagnosisCause::new(Diagnosis::Expiring, message));
+        }
+        causes
     }
 
     /// Returns the partitions that the group has read before and no longer subscribes to, and a remark if records are left there.
@@ -210,6 +249,16 @@ impl Evidence<'_> {
             more => format!("{} and {more} more", named.join(", ")),
         }
     }
+}
+
+fn own_transaction(txn: &PendingTxn) -> DiagnosisCause {
+    let message = format!(
+        "The transaction of {:?} has been open for {} s, and has sent no offsets yet. That id was the last to commit the group's \
+         offsets, or its producer has the client id and the host of a member.",
+        txn.transactional_id.as_deref().unwrap_or_default(),
+        txn.age_ms / 1_000
+    );
+    DiagnosisCause::new(Diagnosis::Well, message)
 }
 
 fn awaited_member(AwaitedMember { instance, client_id, client_host, wait }: &AwaitedMember) -> DiagnosisCause {

@@ -13,7 +13,8 @@ use crate::access::{Operation, Permissions, ResourceType};
 use crate::catalog::Catalog;
 use crate::fields::{RowReader, RowWriter};
 use crate::group::share::letters::REDRIVE_SUFFIX;
-use crate::{PartitionId, SortedMap, SortedSet, TopicName};
+use crate::txn::{OngoingTxn, TxnMetadata};
+use crate::{Now, Offset, PartitionId, SortedMap, SortedSet, TopicName, TransactionalId};
 
 /// Every healthy transaction holds readers back for a moment. From this age on, it is named as a cause.
 pub const LONG_HELD_MS: i64 = 1_000;
@@ -51,6 +52,12 @@ pub enum Diagnosis {
     Unknown,
     /// A member keeps going back to the same offset.
     Retrying,
+    /// It keeps losing its last member, and makes no progress.
+    Restarting,
+    /// An offset lies beyond the end of its log.
+    Ahead,
+    /// Retention will soon delete records that it has not read.
+    Expiring,
 }
 
 /// A finding about a group. One whose diagnosis is [`Diagnosis::Well`] is only a remark.
@@ -70,7 +77,7 @@ impl DiagnosisCause {
 
 impl Diagnosis {
     /// [`GroupStatus`] sends the position in this list, so a new one goes at the end, here and in the enum.
-    const ALL: [Self; 16] = [
+    const ALL: [Self; 19] = [
         Self::Dropping,
         Self::NotReady,
         Self::Redrive,
@@ -87,6 +94,9 @@ impl Diagnosis {
         Self::Missed,
         Self::Unknown,
         Self::Retrying,
+        Self::Restarting,
+        Self::Ahead,
+        Self::Expiring,
     ];
 }
 
@@ -111,11 +121,24 @@ pub struct PartitionLag {
     /// The offsets between the committed one and the log start, unless they are known to have held no record.
     #[serde(skip)]
     pub deleted_offsets: i64,
+    /// The high watermark, if the committed offset lies beyond it.
+    #[serde(skip)]
+    pub passed_end: Option<Offset>,
+    /// The age at which the topic's retention deletes a record.
+    #[serde(skip)]
+    pub retention_ms: Option<i64>,
 }
 
 impl PartitionLag {
     pub(super) fn readable(&self) -> Option<u64> {
         self.left_records.or(self.lag_stable)
+    }
+
+    /// Whether the next record is in the last fifth of its retention. One that is older still has a timestamp of long ago, or is
+    /// in the active segment, so nothing says when it goes.
+    pub(super) fn is_expiring(&self) -> bool {
+        let is_late = |(age_ms, kept_ms): (i64, i64)| (kept_ms.saturating_sub(kept_ms / 5)..=kept_ms).contains(&age_ms);
+        self.next_age_ms > Some(SLOW_MS) && self.next_age_ms.zip(self.retention_ms).is_some_and(is_late)
     }
 
     /// Returns the age of the next committed record, or 0 if there is none.
@@ -135,6 +158,13 @@ pub struct PendingTxn {
     pub time_left_ms: Option<i64>,
 }
 
+impl PendingTxn {
+    pub(super) fn of(id: &TransactionalId, txn: &TxnMetadata, open: &OngoingTxn, now: Now) -> Self {
+        let time_left_ms = txn.deadline_mono_ms().map(|deadline| deadline.saturating_sub(now.mono_ms).max(0));
+        Self { age_ms: open.age_ms(now), transactional_id: Some(id.to_string()), time_left_ms }
+    }
+}
+
 impl GroupProgress {
     /// Removes what the caller may not describe (T-914). This must precede any sum or diagnosis.
     pub fn redact(&mut self, permissions: &Permissions, catalog: &Catalog) {
@@ -150,11 +180,13 @@ impl GroupProgress {
         {
             run.id.take_if(|id| !permissions.allows(Operation::Describe, ResourceType::TransactionalId, id.as_str()));
         }
-        for txn in self.pending.values_mut() {
+        let sees_txn = |txn: &PendingTxn| {
             let id = txn.transactional_id.as_deref().unwrap_or_default();
-            if !permissions.allows(Operation::Describe, ResourceType::TransactionalId, id) {
-                *txn = Arc::new(PendingTxn { age_ms: txn.age_ms, transactional_id: None, time_left_ms: None });
-            }
+            permissions.allows(Operation::Describe, ResourceType::TransactionalId, id)
+        };
+        signs.own_transactions.retain(sees_txn);
+        for txn in self.pending.values_mut().filter(|txn| !sees_txn(txn)) {
+            *txn = Arc::new(PendingTxn { age_ms: txn.age_ms, transactional_id: None, time_left_ms: None });
         }
     }
 
@@ -195,6 +227,10 @@ impl GroupProgress {
         self.reads.assigned == AssignmentMode::ByMember && !self.reads.has_members && !self.signs.moving.is_empty()
     }
 
+    pub fn is_running(&self) -> bool {
+        self.reads.has_members || self.commits_without_members()
+    }
+
     pub fn diagnose(&self, all_lags: &PartitionLags, catalog: &Catalog) -> GroupStatus {
         let (former, remark) = Evidence { group: self, lags: all_lags, catalog }.former_parts();
         let mut lags = Cow::Borrowed(all_lags);
@@ -208,7 +244,7 @@ impl GroupProgress {
         let any = |applies: fn(&PartitionLag) -> bool| lags.values().any(applies);
         let first_of =
             |kinds: &[Diagnosis]| kinds.iter().copied().find(|kind| causes.iter().any(|it| it.diagnosis == *kind));
-        let is_running = self.reads.has_members || self.commits_without_members();
+        let is_running = self.is_running();
         let diagnosis = if self.streams.as_ref().is_some_and(|own| own.not_ready().is_some()) {
             Diagnosis::NotReady
         } else if is_redrive {
@@ -216,17 +252,26 @@ impl GroupProgress {
         } else if !held_by.is_empty() {
             // Consumers that cannot start often give up or restart, so this cause comes before those symptoms.
             Diagnosis::Held
-        } else if let Some(found) =
-            first_of(&[Diagnosis::Aborting, Diagnosis::Retrying, Diagnosis::Away, Diagnosis::Waiting])
-        {
+        } else if let Some(found) = first_of(&[
+            Diagnosis::Aborting,
+            Diagnosis::Retrying,
+            Diagnosis::Restarting,
+            Diagnosis::Away,
+            Diagnosis::Waiting,
+            Diagnosis::Ahead,
+        ]) {
             found
+        } else if !is_running && self.is_batch_job {
+            Diagnosis::Idle
         } else if !is_running && any(|lag| lag.readable() > Some(0)) {
             Diagnosis::Stopped
         } else if self.keeps_rebalancing {
             Diagnosis::Rebalancing
         } else if any(|lag| lag.is_held && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable) {
             Diagnosis::Held
-        } else if let Some(found) = first_of(&[Diagnosis::Unassigned, Diagnosis::Missed, Diagnosis::Unknown]) {
+        } else if let Some(found) =
+            first_of(&[Diagnosis::Unassigned, Diagnosis::Missed, Diagnosis::Expiring, Diagnosis::Unknown])
+        {
             found
         } else if any(|lag| lag.next_age_ms > Some(SLOW_MS)) {
             Diagnosis::Slow
@@ -245,12 +290,12 @@ impl GroupProgress {
     /// Returns the partitions in which records wait, and in which the group should therefore make progress now.
     pub fn due_parts(&self, lags: &PartitionLags, diagnosis: Diagnosis, catalog: &Catalog) -> SortedSet<PartitionId> {
         // A program that fails may restart again and again, and may never have committed.
-        let fails = [Diagnosis::Aborting, Diagnosis::Retrying].contains(&diagnosis);
+        let fails = [Diagnosis::Aborting, Diagnosis::Retrying, Diagnosis::Restarting].contains(&diagnosis);
         // In a replay, a consumer may work through one partition for long while the others wait their turn.
         // Old timestamps alone are no replay, since a topic of events can always have them.
         let is_replayed = |lag: &PartitionLag| lag.next_age_ms > Some(SLOW_MS) && lag.readable() > Some(REPLAY_RECORDS);
         let catches_up = || self.signs.moving.iter().any(|part| lags.get(part).is_some_and(is_replayed));
-        if !fails && (!self.reads.has_members || diagnosis == Diagnosis::Away || catches_up()) {
+        if self.is_batch_job || !fails && (!self.reads.has_members || diagnosis == Diagnosis::Away || catches_up()) {
             return SortedSet::new();
         }
         let topics = &self.reads.topics;

@@ -214,6 +214,7 @@ impl CoordinatorState {
         self.groups.remove(id.clone());
         self.observed.overtakings.remove(id);
         self.observed.exits.remove(id);
+        self.observed.last_topics.remove(id);
         self.take_off_record(id);
         self.rows.put(RowKey::Group(id.clone()), None);
     }

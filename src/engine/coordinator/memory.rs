@@ -130,6 +130,19 @@ impl CoordinatorState {
         }
     }
 
+    /// Returns how much of what it may take a kind has taken, in thousandths. `count` is the number of its items, if that is limited.
+    pub fn state_share(&self, kind: StateKind, count: usize) -> usize {
+        let share = |used: usize, most: usize| used.saturating_mul(1_000).checked_div(most).unwrap_or(0);
+        let (own, limit) = (self.state_bytes(kind), self.limits.state_bytes);
+        let left = limit.saturating_sub(self.stored_beside(kind)).min(self.most_of_a_kind()).max(limit / 12);
+        match kind {
+            StateKind::OpenTransactions => share(own, limit / 3),
+            StateKind::Groups => share(own, left).max(share(count, self.limits.groups)),
+            StateKind::TransactionalIds => share(own, left).max(share(count, self.limits.transactional_ids)),
+            StateKind::Topics | StateKind::Offsets | StateKind::Access => share(own, left),
+        }
+    }
+
     /// Recomputes the memory counts, and panics if a running count has drifted from that. Call it between two turns.
     #[cfg(any(test, feature = "testing"))]
     pub fn check_state_bytes(&self) {

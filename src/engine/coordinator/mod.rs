@@ -288,11 +288,15 @@ impl CoordinatorState {
                 [before.as_ref(), group].map(|group| group.map_or(0, |group| group_bytes(&id, group.bytes())));
             self.usage.change(StateKind::Groups, old, new);
             let at = group.and_then(AnyGroup::deadline);
+            let is_empty = group.is_some_and(AnyGroup::is_empty);
             if before.is_none()
                 || !exists
                 || before.as_ref().map(AnyGroup::group_type) != group.map(AnyGroup::group_type)
             {
                 self.note_for_wakeups(&id, None);
+            }
+            if let Some(before) = before.filter(|it| is_empty && !it.is_empty()) {
+                self.note_last_topics(&id, &before);
             }
             self.timers.groups.set(CoordinatorTimer::Group(id), at);
         }

@@ -6,7 +6,7 @@ use super::clients::{LastAbort, RecentTakeovers};
 use super::overtaking::OvertakingCommit;
 use super::signs::{AbortRun, ExitRun};
 use crate::counts::without;
-use crate::{GroupId, Offset, SortedMap, TransactionalId};
+use crate::{GroupId, Offset, SortedMap, SortedSet, TopicName, TransactionalId};
 
 const MAX_BYTES: usize = 1 << 20;
 /// An entry without its names.
@@ -22,6 +22,8 @@ pub(super) struct Observed {
     pub(super) offset_aborts: Notes<OffsetKey, (AbortRun, Offset)>,
     pub(super) overtakings: Notes<GroupId, OvertakingCommit>,
     pub(super) exits: Notes<GroupId, ExitRun>,
+    /// The topics to which a group's last members subscribed.
+    pub(super) last_topics: Notes<GroupId, SortedSet<TopicName>>,
 }
 
 /// A table of at most [`MAX_BYTES`]. It starts again when it is full, so old entries never keep new ones out.

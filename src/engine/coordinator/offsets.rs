@@ -103,6 +103,7 @@ pub enum OffsetLookup {
 
 /// A snapshot of a group's members and offsets.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct GroupProgress {
     pub id: GroupId,
     pub description: GroupDescription,
@@ -111,6 +112,7 @@ pub struct GroupProgress {
     pub generation: i32,
     /// Whether it began three generations within the last minute.
     pub keeps_rebalancing: bool,
+    pub is_batch_job: bool,
     pub reads: GroupTopics,
     /// The group itself, if it has tasks.
     pub streams: Option<StreamsGroup>,
@@ -345,13 +347,7 @@ impl CoordinatorState {
         let open = ids.iter().any(has_pending).then(|| self.open_transactions());
         let mut pending: SortedMap<&GroupId, SortedMap<PartitionId, Arc<PendingTxn>>> = SortedMap::new();
         for (id, txn, open) in open.into_iter().flatten() {
-            let described = LazyCell::new(|| {
-                Arc::new(PendingTxn {
-                    age_ms: open.age_ms(now),
-                    transactional_id: Some(id.to_string()),
-                    time_left_ms: txn.deadline_mono_ms().map(|deadline| deadline.saturating_sub(now.mono_ms).max(0)),
-                })
-            });
+            let described = LazyCell::new(|| Arc::new(PendingTxn::of(id, txn, open, now)));
             for OffsetKey { group, part } in open.staged.keys().filter(|OffsetKey { group, .. }| ids.contains(group)) {
                 let of_group = pending.entry(group).or_default();
                 if of_group.get(part).is_none_or(|other| other.age_ms < described.age_ms) {
@@ -368,14 +364,19 @@ impl CoordinatorState {
                 (offset >= 0).then_some((part, VisibleOffset { offset, at_wall_ms: stored.at_wall_ms, share: None }))
             });
             let description = group.describe(self.catalog(), self.policy);
+            let mut signs = self.signs_of(id, group, &description, &aborting_ids, now);
+            if ids.len() == 1 && max_offsets == usize::MAX {
+                signs.own_transactions = self.own_transactions(id, &description, now);
+            }
             Some(GroupProgress {
                 id: id.clone(),
-                signs: self.signs_of(id, group, &description, &aborting_ids, now),
+                reads: self.topics_of(id, group, &signs),
+                signs,
+                is_batch_job: self.group_configs.get(id).is_some_and(|configs| configs.is_batch_job()),
                 description,
                 group_type: group.group_type(),
                 generation: group.generation(),
                 keeps_rebalancing: group.keeps_rebalancing(now),
-                reads: GroupTopics::of(group),
                 streams: group.streams().map(|group| group.seen_with(self.catalog())),
                 offsets: offsets
                     .chain(self.windows_of(id).map(|(part, window)| (part, self.start_of(id, window, broker))))

@@ -1,23 +1,27 @@
-//! Collects the evidence for a group's diagnosis that its offsets and members do not show: progress, and runs of aborts.
+//! Collects the evidence for a group's diagnosis that its offsets and members do not show: progress, and runs of aborts or exits.
 //! None of it is stored, so after a restart a cause is unknown until it has shown itself again.
 
-use super::clients::TxnClient;
+use super::diagnosis::{MAX_NAMED, PendingTxn};
+use super::groups::GroupTopics;
 use super::offsets::{GroupProgress, Mover};
 use super::{CoordinatorState, OffsetKey};
 use crate::activity::{ClientIdentity, ConsumerRewind};
-use crate::group::{AnyGroup, AwaitedMember, GroupDescription};
+use crate::group::{AnyGroup, AwaitedMember, GroupDescription, MemberDescription};
 use crate::quirks::DEFAULT_CLIENT_IDS;
 use crate::txn::OngoingTxn;
-use crate::{GroupId, Now, PartitionId, SortedMap, SortedSet, TransactionalId};
+use crate::{GroupId, Now, Offset, PartitionId, SortedMap, SortedSet, TopicName, TransactionalId};
 
 /// An offset that has moved within this time shows progress.
 pub(super) const PROGRESS_MS: i64 = 60_000;
-/// A rebalance or a restart explains fewer aborts than this.
+/// A rebalance or a restart explains fewer aborts or exits than this.
 const MIN_ABORTS: u32 = 3;
 /// A run of aborts or exits is over after this time without one. Kubernetes restarts a crashing program every five minutes.
 const RUN_ENDS_MS: i64 = 360_000;
-/// Only this many partitions of an aborted transaction are noted, so that it does not fill the table.
+/// Only this many partitions of an aborted transaction are noted, so that it does not fill the table. The same goes for
+/// the topics of a group's last members.
 const MAX_NOTED_PARTS: usize = 16;
+/// A healthy service rarely keeps a transaction open for longer.
+const OWN_OPEN_MS: i64 = 10_000;
 
 #[derive(Debug, Clone, Default)]
 pub struct GroupSymptoms {
@@ -34,6 +38,10 @@ pub struct GroupSymptoms {
     pub(super) rewinds: SortedMap<PartitionId, ConsumerRewind>,
     /// The partitions with a committed offset that have been in a transaction.
     pub(super) with_markers: SortedSet<PartitionId>,
+    /// How often in a row the group has lost its last member without progress, if that makes a loop.
+    pub(super) exits: Option<u32>,
+    /// The old open transactions of its own producers. Only a question about one group gets them.
+    pub(super) own_transactions: Vec<PendingTxn>,
 }
 
 /// Aborts with no commit between them.
@@ -63,6 +71,9 @@ impl AbortRun {
 /// The times that a group has lost its last member, with no move of its offsets between them.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ExitRun {
+    count: u32,
+    /// The sum of the group's offsets, and their number.
+    position: (Offset, usize),
     last_mono_ms: i64,
 }
 
@@ -111,7 +122,59 @@ impl CoordinatorState {
 
     /// Counts that the group has lost its last member.
     pub fn count_exit(&mut self, id: &GroupId, now: Now) {
-        self.observed.exits.put(id.clone(), ExitRun { last_mono_ms: now.mono_ms }, id.as_str().len());
+        let count = self.exits_in_a_row(id, now).saturating_add(1);
+        let run = ExitRun { count, position: self.position_of(id), last_mono_ms: now.mono_ms };
+        self.observed.exits.put(id.clone(), run, id.as_str().len());
+    }
+
+    fn exits_in_a_row(&self, id: &GroupId, now: Now) -> u32 {
+        let run = self.observed.exits.get(id).filter(|_| self.is_just_left(id, RUN_ENDS_MS, now));
+        run.filter(|run| run.position == self.position_of(id)).map_or(0, |run| run.count)
+    }
+
+    fn position_of(&self, id: &GroupId) -> (Offset, usize) {
+        let offsets = || self.stored_offsets(id).map(|(_, stored)| stored.position.offset);
+        (offsets().fold(0, Offset::wrapping_add), offsets().count())
+    }
+
+    pub(super) fn note_last_topics(&mut self, id: &GroupId, before: &AnyGroup) {
+        let topics: SortedSet<TopicName> = GroupTopics::of(before).topics.into_iter().take(MAX_NOTED_PARTS).collect();
+        let bytes = topics.iter().map(|name| name.as_str().len()).fold(id.as_str().len(), usize::saturating_add);
+        self.observed.last_topics.put(id.clone(), topics, bytes);
+    }
+
+    /// A program that keeps restarting still means to read its topics, which no offset may name yet.
+    pub(super) fn topics_of(&self, id: &GroupId, group: &AnyGroup, signs: &GroupSymptoms) -> GroupTopics {
+        let mut reads = GroupTopics::of(group);
+        if signs.exits.is_some() && !reads.has_members {
+            reads.topics = self.observed.last_topics.get(id).cloned().unwrap_or_default();
+        }
+        reads
+    }
+
+    /// Returns the old open transactions of the group's own producers that carry none of its offsets.
+    pub(super) fn own_transactions(&self, id: &GroupId, description: &GroupDescription, now: Now) -> Vec<PendingTxn> {
+        let is_committer = |txn: &TransactionalId| {
+            self.stored_offsets(id)
+                .any(|(_, stored)| matches!(&stored.last_move.by, Mover::Transaction(it) if it == txn))
+        };
+        let open = self.timers.txns.iter().filter_map(|(_, txn)| {
+            let metadata = self.txns.get(txn)?;
+            Some((txn, metadata, metadata.ongoing()?))
+        });
+        let old = open.filter(|(.., open)| open.age_ms(now) >= OWN_OPEN_MS && open.staged.is_empty());
+        let own = old.filter(|(txn, ..)| self.has_client_of_member(txn, description) || is_committer(txn));
+        own.take(MAX_NAMED).map(|(txn, metadata, open)| PendingTxn::of(txn, metadata, open, now)).collect()
+    }
+
+    fn has_client_of_member(&self, id: &TransactionalId, description: &GroupDescription) -> bool {
+        self.client_of(id).is_some_and(|last| {
+            let (name, host) = (last.client.client_id.as_deref().unwrap_or_default(), last.client.host());
+            let is_same = |member: &MemberDescription| {
+                member.client_id == name && member.client_host.trim_start_matches('/') == host.trim_matches(['[', ']'])
+            };
+            !DEFAULT_CLIENT_IDS.contains(&name) && description.members.iter().any(is_same)
+        })
     }
 
     /// Whether the group's program may be between two starts, or its operator about to give it offsets.
@@ -166,16 +229,10 @@ impl CoordinatorState {
                 signs.aborts.insert(key.part, run.clone());
             }
         }
-        if !aborting_ids.is_empty() {
-            let members: SortedSet<(&str, &str)> =
-                description.members.iter().map(|it| (&*it.client_id, it.client_host.trim_start_matches('/'))).collect();
-            let is_member = |client: &TxnClient| {
-                let name = client.client_id.as_deref().unwrap_or_default();
-                !DEFAULT_CLIENT_IDS.contains(&name) && members.contains(&(name, client.host().trim_matches(['[', ']'])))
-            };
-            let found = aborting_ids.iter().find(|(id, _)| self.client_of(id).is_some_and(|it| is_member(&it.client)));
-            signs.aborts_of_client = found.map(|(_, run)| AbortRun::clone(run));
-        }
+        let found = aborting_ids.iter().find(|(id, _)| self.has_client_of_member(id, description));
+        signs.aborts_of_client = found.map(|(_, run)| AbortRun::clone(run));
+        signs.exits =
+            Some(self.exits_in_a_row(id, now)).filter(|count| *count >= MIN_ABORTS && group.share().is_none());
         signs
     }
 }

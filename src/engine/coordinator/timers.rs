@@ -22,7 +22,7 @@ pub enum CoordinatorTimer {
 #[derive(Debug, Default)]
 pub(super) struct Timers {
     /// A transaction's row has its deadline, so this needs no index.
-    txns: SortedSet<(i64, TransactionalId)>,
+    pub(super) txns: SortedSet<(i64, TransactionalId)>,
     pub(super) markers: Deadlines<u64>,
     /// The decisions whose deadline may have moved with the progress of a marker.
     pub(super) moved_markers: SortedMap<u64, ()>,

@@ -138,6 +138,7 @@ struct Key {
 
 const SESSION_MS: RangeInclusive<i32> = 1_000..=3_600_000;
 const HEARTBEAT_MS: RangeInclusive<i32> = 100..=1_200_000;
+const BATCH_JOB: &str = "batch.job";
 const MAX_STANDBYS: u8 = 8;
 /// The longest name of a topic.
 const MAX_TOPIC_BYTES: usize = 249;
@@ -167,7 +168,14 @@ const fn assignment_interval(name: &'static str) -> Key {
     }
 }
 
-const KEYS: [Key; 25] = [
+const KEYS: [Key; 26] = [
+    Key {
+        name: BATCH_JOB,
+        kind: ConfigType::Boolean,
+        doc: "Whether the group runs only now and then, so that its lag and its stops raise no alert: true or false.",
+        set: |_, text| text.to_lowercase().parse::<bool>().ok().map(drop),
+        default: |_| "false".to_owned(),
+    },
     assignment_interval("consumer.assignment.interval.ms"),
     number!("consumer.heartbeat.interval.ms" => consumer_heartbeat_interval_ms in HEARTBEAT_MS;
         "How often members with group.protocol=consumer send a heartbeat, from 100 to 1200000 ms."),
@@ -306,6 +314,10 @@ impl GroupOverrides {
 
     pub fn configs(&self) -> &SortedMap<String, String> {
         &self.0
+    }
+
+    pub fn is_batch_job(&self) -> bool {
+        self.0.get(BATCH_JOB).is_some_and(|it| it.eq_ignore_ascii_case("true"))
     }
 
     /// Returns `None` if the group names no dead-letter topic.

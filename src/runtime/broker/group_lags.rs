@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use oncelog_config::Config;
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
+use oncelog_engine::catalog::Topic;
 use oncelog_engine::coordinator::diagnosis::{Diagnosis, GroupStatus, PartitionLag, PartitionLags};
 use oncelog_engine::coordinator::offsets::{GroupProgress, VisibleOffset};
 use oncelog_engine::fetch::Isolation;
@@ -83,6 +84,12 @@ impl Broker {
         }
     }
 
+    /// Returns `None` if the topic deletes no record for its age.
+    pub fn retention_ms(&self, topic: &Arc<Topic>) -> Option<i64> {
+        let settings = self.settings_of(topic);
+        settings.retention_ms.filter(|_| settings.cleanup.deletes())
+    }
+
     pub(super) fn served_ends(&self, part: PartitionId) -> Option<LogEnds> {
         LogEnds::served(&self.router().partitions.slot(part)?.shared)
     }
@@ -131,7 +138,8 @@ impl Broker {
                 }
                 next
             });
-            PartitionLag { left_records: left_records.or(lag.left_records), ..lag }
+            let retention_ms = catalog.part(part).and_then(|(topic, _)| self.retention_ms(topic));
+            PartitionLag { left_records: left_records.or(lag.left_records), retention_ms, ..lag }
         };
         group.parts_read(&catalog).into_iter().map(|part| (part, lag(part))).collect()
     }
@@ -203,6 +211,10 @@ fn lag_in(ends: &LogEnds, seen: Option<&VisibleOffset>, is_held_long: bool) -> P
         next_age_ms: None,
         is_held: is_held_long && !is_beyond,
         deleted_offsets: if has_none_deleted { 0 } else { ends.unused.used_in(deleted) },
+        passed_end: seen
+            .filter(|commit| ends.unused.used_in(ends.high_watermark..commit.offset) > 0)
+            .map(|_| ends.high_watermark),
+        retention_ms: None,
     }
 }
 

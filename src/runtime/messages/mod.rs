@@ -512,6 +512,8 @@ pub struct CoordinatorGauges {
     pub members: u64,
     /// The memory of each kind of state, in the order of `StateKind::ALL`.
     pub state_bytes: [u64; 6],
+    /// How much of its limit each kind has taken, in thousandths.
+    pub state_shares: [u64; 6],
 }
 
 /// A fault that the coordinator executes immediately.

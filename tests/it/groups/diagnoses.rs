@@ -146,6 +146,72 @@ fn a_group_without_offsets_outlasts_its_last_member_by_some_minutes() {
 }
 
 #[test]
+fn a_program_that_keeps_restarting_stands_still_even_before_its_first_commit() {
+    let mut scene = Scene::new();
+    for diagnosis in ["idle", "idle", "restarting"] {
+        let member = scene.join(&[0, 1]);
+        scene.leave(&member);
+        scene.check(diagnosis, &[]);
+    }
+    scene.clock.advance(100_000);
+    scene.check("restarting", &["lost its last member 3 times in a row", "the start of t-0"]);
+    assert_eq!(scene.stalled_s(), 100.0);
+    let member = scene.join(&[0, 1]);
+    scene.commit(&member, &[(0, 10), (1, 9)]);
+    scene.leave(&member);
+    scene.check("stopped", &[]);
+}
+
+#[test]
+fn only_an_unbroken_run_counts_as_long_and_a_batch_job_is_never_stuck() {
+    let mut scene = Scene::new();
+    let run_s = |scene: &Scene| series(&scene.broker, "oncelog_group_longest_run_seconds{group=\"g\"}");
+    for (offset, seconds, longest_s) in [(1, 20, 20.0), (2, 5, 20.0), (3, 30, 30.0)] {
+        let member = scene.join(&[0, 1]);
+        scene.commit(&member, &[(0, offset)]);
+        run_s(&scene);
+        scene.pass(&member, seconds);
+        run_s(&scene);
+        scene.leave(&member);
+        assert_eq!(run_s(&scene), longest_s);
+    }
+    scene.check("stopped", &[]);
+    told(&scene.broker, "group set g batch.job=true");
+    scene.check("idle", &[]);
+    let member = scene.join(&[0, 1]);
+    scene.stalled_s();
+    scene.pass(&member, 70);
+    assert_eq!([scene.stalled_s(), series(&scene.broker, "oncelog_group_active{group=\"g\"}")], [0.0; 2]);
+}
+
+#[test]
+fn input_that_is_about_to_be_lost_is_named() {
+    let mut scene = Scene::new();
+    scene.commit(&Member::default(), &[(0, 8_000)]);
+    scene.check("ahead", &["at offset 8000 of t-0", "ends at 10."]);
+    let member = scene.join(&[0, 1]);
+    scene.commit(&member, &[(0, 10), (1, 4)]);
+    for (retention_ms, diagnosis) in [("160000", "unknown"), ("140000", "expiring")] {
+        assert_eq!(scene.client.set_topic("t", &[("retention.ms", retention_ms)]), 0);
+        scene.check(diagnosis, &["offset 4 of t-1"]);
+    }
+}
+
+#[test]
+fn a_members_own_open_transaction_is_named() {
+    for (producer_name, is_named) in [("billing", true), ("other", false)] {
+        let mut scene = Scene::new();
+        let member = scene.join(&[0, 1]);
+        let mut producer = scene.broker.connect().named(Some(producer_name));
+        let owner = producer.patient_owner("worker");
+        assert_eq!(producer.add_partitions("worker", owner, &[("out", 0)]), [0]);
+        scene.pass(&member, 12);
+        scene.check("unknown", &[]);
+        assert_eq!(told(&scene.broker, "group show g").contains("\"worker\" has been open for 12 s"), is_named);
+    }
+}
+
+#[test]
 fn aborts_with_the_groups_offsets_name_their_id_and_the_input() {
     let mut scene = Scene::new();
     let member = scene.join(&[0, 1]);

@@ -434,6 +434,11 @@ impl Coordinator {
             types.filter(|(kind, _)| **kind == group.group_type()).for_each(|(_, gauge)| *gauge += 1);
             gauges.members = gauges.members.saturating_add(count(group.member_count()));
         }
+        let groups = gauges.group_types.iter().sum();
+        gauges.state_shares = StateKind::ALL.map(|kind| {
+            let items = if kind == StateKind::Groups { groups } else { gauges.ids };
+            count(self.state.state_share(kind, usize::try_from(items).unwrap_or(usize::MAX)))
+        });
         gauges
     }
 }
