@@ -2,7 +2,7 @@
 #
 #   docker compose up --wait                      broker at localhost:9092, its console at http://localhost:9645,
 #                                                 Grafana at http://localhost:3000
-#   docker compose --profile demo up --wait       and a load that commits, aborts, hangs and is fenced
+#   docker compose --profile demo up --wait       and a load that commits, aborts, hangs, is fenced and loses an order
 #   ONCELOG_CONSOLE__SCHEMA_REGISTRY=http://registry:8080/apis/ccompat/v7 docker compose --profile registry up --wait
 #                                                 and a schema registry at http://localhost:8081/apis/ccompat/v7
 #   docker compose --profile secure up --wait     and a second broker at localhost:9093, with TLS, users and ACLs

@@ -237,6 +237,7 @@ STEPS = [
     Step("applications", FULL, 1, f"{SUITE} applications", ignores=SOURCES),
     Step("audit", FULL, 2, f"{SUITE} audit", SERVERS, ignores=SOURCES),
     Step("databases", FULL, 0.75, f"{SUITE} databases", SERVERS, ignores=SOURCES),
+    Step("unasked", FULL, 1, f"{SUITE} unasked", SERVERS, ignores=SOURCES),
     Step("alarms", FULL, 0.75, f"{SUITE} alarms", SERVERS, ignores=SOURCES),
     Step("flink", FULL, 1, f"{SUITE} flink", SERVERS, ignores=SOURCES),
     Step("observe", FULL, 1, f"{SUITE} observe --debug", SERVERS, ignores=SOURCES),

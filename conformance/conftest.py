@@ -13,6 +13,7 @@ def pytest_addoption(parser):
     group.addoption("--only", action="append", default=[], help="runs the tests that have this in their name")
     group.addoption("--seed", type=int, help="the seed of random tests; the default is TEST_SEED, or tests/seed")
     group.addoption("--faster", type=int, default=6, help="alarms: divides the durations of the rules")
+    group.addoption("--minutes", type=int, default=30, help="unasked: how long the right services run")
     group.addoption("--passes", type=int, default=1, help="databases: how often each fault is played")
     group.addoption("--faults", help="databases: the faults to play, with commas between them")
     group.addoption("--naive", help="databases: takes a safeguard out of a program, so that the test must fail")

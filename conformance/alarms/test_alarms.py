@@ -32,8 +32,9 @@ SOURCES = {
     **{name: example(name) for name in ("restore.py", "relay.py", "sink.py", "Worker.java")},
 }
 TRANSACTIONAL_IDS = {"relay": "relay", "loop.py": "receipts-1"}
-# The demo fences, aborts and times out on purpose.
+# The demo fences, aborts, times out and loses an order on purpose.
 OF_THE_DEMO = {"OncelogFencingStorm", "OncelogFencingPersistent", "OncelogTimeoutAborts", "OncelogAbortRatioHigh"}
+OF_THE_DEMO |= {"OncelogAuditFinding"}
 # These are true of a machine whose disk other processes use.
 OF_THE_MACHINE = {"OncelogDiskNearlyFull", "OncelogDiskFullSoon", "OncelogSyncSlow"}
 

@@ -33,6 +33,7 @@ TOPIC = group(
     partitions={"type": "integer", "minimum": 1},
     configs={"type": "object"},
 ) | {"required": ["name"]}
+GROUP = group(name={"type": "string", "pattern": "^[^=\\n]+$"}, configs={"type": "object"}) | {"required": ["name", "configs"]}
 # The table has no rows for what a listener can override.
 LISTENER = group(
     max_connections={"type": "integer", "minimum": 1},
@@ -71,6 +72,8 @@ def value_of(valid):
         return or_text("number", r"0\.[0-9]+|1\.0+") | {"minimum": 0, "maximum": 1}
     if valid.startswith("name, partitions and configs"):
         return {"type": ["string", "array"], "items": TOPIC}
+    if valid.startswith("name and configs"):
+        return {"type": ["string", "array"], "items": GROUP}
     if re.search(r"commas? between them|such as \S+,\S", valid):
         return {"type": ["string", "array"], "items": {"type": "string"}}
     return {"type": "string"}

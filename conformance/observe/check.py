@@ -41,7 +41,7 @@ OWN |= {
     for name in ("kube_cronjob_status_last_schedule_time", "kube_cronjob_status_last_successful_time")
 }
 # Labels and metrics whose label values are unbounded or too many to list.
-OPEN_LABELS = {"topic", "group", "api", "client_id", "transactional_id", "diagnosis", "software", "version"}
+OPEN_LABELS = {"topic", "group", "api", "client_id", "transactional_id", "diagnosis", "rule", "software", "version"}
 OPEN_FAMILIES = {
     "oncelog_build_info",
     "oncelog_certificate_expiry_timestamp_seconds",
@@ -228,8 +228,8 @@ def links_resolve():
     ]
     for rule in (rule for rule in alerts() if "alert" in rule):
         name, notes = rule["alert"], rule["annotations"]
-        if set(notes) != {"summary", "description", "dashboard", "runbook_url"}:
-            yield f"{name}: summary, description, dashboard and runbook_url, and nothing else: {sorted(notes)}"
+        if set(notes) - {"console"} != {"summary", "description", "dashboard", "runbook_url"}:
+            yield f"{name}: summary, description, dashboard and runbook_url, and nothing else but console: {sorted(notes)}"
             continue
         if notes["dashboard"].removeprefix("/d/") not in uids:
             yield f"{name}: there is no dashboard {notes['dashboard']}"

@@ -19,13 +19,18 @@ unshown:
   oncelog_cluster_claims_total: it is 0 or 1, because a broker restarts when it loses the lead; the dashboards mark take-overs
   oncelog_cluster_possible_loss_timestamp_seconds: the panel Last doubt shows the event; OncelogClusterCommitsInDoubt watches it
   oncelog_faults_total: faults are injected only in tests
+  oncelog_group_longest_run_seconds: OncelogGroupStopped tells a service from a script by it
   oncelog_old_transaction_blocks_topic: OncelogReadCommittedStalled takes the id in its text from it
   process_start_time_seconds: a broker that starts itself over keeps its process; oncelog_start_time_seconds is shown
 
 # Exported from their first event on, and not before.
 later:
+  oncelog_audit_age_seconds: only a stored rule has one
+  oncelog_audit_findings: only a stored rule has one
+  oncelog_audit_state: only a stored rule has one
   oncelog_group_diagnosis: only a group has one
   oncelog_group_lag_seconds: only a group has one
+  oncelog_group_longest_run_seconds: only a group has one
   oncelog_group_stalled_seconds: only a group has one
   oncelog_old_transaction_age_seconds: a healthy broker names no id
   oncelog_old_transaction_blocks_topic: a healthy broker names no id

@@ -19,9 +19,10 @@ FACTOR = 6
 RATE = "10s"
 TIMEOUT_S = 120
 STALLED = "OncelogReadCommittedStalled"
-# `oncelog demo` aborts and fences on purpose, a killed broker is down, and other processes use the disk.
+# `oncelog demo` aborts, fences and loses an order on purpose, a killed broker is down, and other processes use the disk.
 ALSO = {"OncelogDown", "OncelogTimeoutAborts", "OncelogAbortRatioHigh", "OncelogFencingStorm"}
 ALSO |= {"OncelogFencingPersistent", "OncelogDiskNearlyFull", "OncelogSyncSlow", "OncelogClusterConfirmsSlow"}
+ALSO |= {"OncelogAuditFinding"}
 
 
 @contextlib.contextmanager

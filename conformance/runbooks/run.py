@@ -13,6 +13,7 @@ import time
 
 import yaml
 
+import audits
 import cluster
 import consumers
 import disks
@@ -26,6 +27,7 @@ from volume import Unsupported
 
 RULES = page.ROOT / "alerts" / "oncelog.rules.yml"
 SCENES = {**consumers.SCENES, **transactions.SCENES, **disks.SCENES, **processes.SCENES, **cluster.SCENES}
+SCENES |= audits.SCENES
 # The runbooks for mistakes that no alert notices.
 WITHOUT_ALERT = ("TopicDeleted",)
 # The alerts for `--short`. They need no root and few resources, and fire and clear within two minutes.

@@ -25,6 +25,12 @@ export type ClusterMember = { node_id: number, role: 'leader' | 'follower', stat
 export type BackEnds = { format: number, members: ClusterMember[], differences: string[], problems: string[], journal_bytes: number, journal_limit_bytes: number, database_bytes: number, bulk_bytes: number, bulk_fallbacks: number, cache_bytes: number, cache_limit_bytes: number, cache_misses: number, waiting_downloads: number, page_bytes: number, lost_pieces: number, checkpoint_unix_ms: number | null, sign_unix_ms: number | null, rescue_unix_ms: number | null };
 export type Listener = { name: string, bind: string, advertised: string, connections: number, wrong_door_connections: number };
 
+export type FoundRecord = { verdict: 'missing' | 'extra' | 'unverified', record: string, topic_id: string, count: number };
+export type AuditStatus = {
+  state: 'holds' | 'waiting' | 'unverified' | 'behind' | 'failing' | 'broken', why: string | null, since_unix_ms: number | null, checked_unix_ms: number,
+  passed: number, missing: number, extra: number, unverified: number, unchecked: number, findings: FoundRecord[],
+};
+export type StoredRule = { name: string, rule: string, status: AuditStatus | null, accepted: { until_unix_ms?: number | null, records?: FoundRecord[] } | null };
 export type Setting = { name: string, value: string, source: string, description?: string };
 export type Compaction = { state: 'unchecked' | 'waiting' | 'due' | 'running' | 'failed', partitions_left: number, dirty_bytes: number, read_bytes: number, last_pass_unix_ms: number | null, freed_bytes: number };
 export type Topic = Guarded & {

@@ -42,6 +42,8 @@ replicas: 1
 #     - {name: orders, partitions: 6, configs: {retention.ms: -1}}
 #     # The history of transactions, for 30 days whatever its size.
 #     - {name: __transactions, configs: {retention.ms: "2592000000", retention.bytes: -1}}
+#   group_configs:
+#     - {name: billing, configs: {audit.rule.default: --match key --inputs orders --results payments}}
 config: {}
 
 listeners:
@@ -408,7 +410,8 @@ metrics:
       grafana_dashboard: "1"
     annotations:
       grafana_folder: oncelog
-    # Where a browser reaches the console, for the links of transactional ids. Defaults to http://localhost:9645.
+    # Where a browser reaches the console, for the links in dashboards and alerts. Dashboards default to
+    # http://localhost:9645.
     consoleUrl: ""
     # One GrafanaDashboard object per dashboard, for the Grafana operator.
     grafanaDashboard:

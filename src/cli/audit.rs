@@ -14,7 +14,7 @@ use oncelog_config::{ConfigFlags, SchemaRegistry};
 use oncelog_engine::history::READER_CLIENT_ID;
 use oncelog_lineage::audit::{
     self, AuditFinding, AuditQuestion, AuditReport, AuditRule, ExpectedResults, FindingVerdict, IdMatch, RepairCounts,
-    RepairScope,
+    RepairScope, within_ms,
 };
 use oncelog_lineage::{LineageCaller, LineageError, LineageReader, LineageSpaceLimits};
 use oncelog_payload::{FieldCondition, RegistryClient};
@@ -23,6 +23,7 @@ use oncelog_tools::progress::ProgressLine;
 use super::broker::{BrokerArgs, block_on};
 use super::consume::output::{Registered, SCHEMA_CACHE_BYTES};
 use super::names::GroupName;
+use super::stored_rules::StoredRuleArgs;
 use super::table::{escape, json, table, warn, word};
 use super::values;
 
@@ -34,6 +35,8 @@ Exit codes:
   1  results are missing or extra, or offsets were skipped or repeated
   2  the audit could not be made
   3  something is unverified, or there is no rule
+
+Without the flags of a rule, the group's stored rules are used.
 
 With --missing, 0 means that each missing input is printed or has a copy waiting, and 3 that some may be left.";
 
@@ -81,7 +84,7 @@ pub(crate) struct Audit {
     offsets_only: bool,
     /// Print only the inputs whose results are missing, as copies for `oncelog produce TOPIC --json`; --missing=TOPIC
     /// chooses among several input topics
-    #[arg(long, value_name = "TOPIC", requires = "matching", num_args = 0..=1, require_equals = true)]
+    #[arg(long, value_name = "TOPIC", conflicts_with = "offsets_only", num_args = 0..=1, require_equals = true)]
     missing: Option<Option<String>>,
     /// With --missing, print the copies although other groups read the topic, and will get them too
     #[arg(long, requires = "missing")]
@@ -94,14 +97,8 @@ pub(crate) struct Audit {
     schema_registry: Option<String>,
     #[command(flatten)]
     rule: RuleArgs,
-}
-
-/// A bare number could be meant as seconds or as milliseconds.
-fn within_ms(text: &str) -> Result<u64, String> {
-    match text {
-        "0" => Ok(0),
-        _ => oncelog_config::units::duration_ms(text).map(i64::unsigned_abs),
-    }
+    #[command(flatten)]
+    stored: StoredRuleArgs,
 }
 
 impl RuleArgs {
@@ -134,18 +131,35 @@ impl Audit {
             is_offsets_only: self.offsets_only,
             ..AuditQuestion::new(&self.name, self.rule.rule())
         };
+        if let Some(output) = self.stored.change(broker, &question, as_json)? {
+            return Ok((output, 0));
+        }
         let registry = find_registry(self.schema_registry.as_deref(), flags)?;
         if self.missing.is_some() {
             return Ok((String::new(), self.print_missing(broker, registry.as_ref(), &question)?));
         }
-        let report = ask(broker, registry.as_ref(), "auditing", async |reader, caller| {
-            audit::audit(reader, &question, caller).await
+        let reports = ask(broker, registry.as_ref(), "auditing", async |reader, caller| {
+            let mut reports = Vec::new();
+            for stored in question.stored_rules(reader, self.stored.name.as_deref()).await? {
+                let mut report = audit::audit(reader, &question.by_stored(&stored)?, caller).await?;
+                let status = stored.status.map_or("not checked yet".to_owned(), |status| status.to_string());
+                report.summary.push(format!("The broker's own check of the stored rule {:?}: {status}.", stored.name));
+                reports.push(report);
+            }
+            if reports.is_empty() {
+                reports.push(audit::audit(reader, &question, caller).await?);
+            }
+            Ok(reports)
         })?;
-        let mut output = if as_json { json(&report)? } else { text(&report) };
-        if report.rule.is_none() && !self.offsets_only && !as_json {
-            output += &advice(&report);
+        let mut output = String::new();
+        for report in &reports {
+            output += &if as_json { json(report)? } else { text(report) };
+            if report.rule.is_none() && !self.offsets_only && !as_json {
+                output += &advice(report);
+            }
         }
-        Ok((output, report.exit_code))
+        let code = [1, 3].into_iter().find(|code| reports.iter().any(|report| report.exit_code == *code));
+        Ok((output, code.unwrap_or(0)))
     }
 
     fn print_missing(
@@ -164,6 +178,13 @@ impl Audit {
         let scope = RepairScope { topic, allows_other_groups: self.allow_other_groups };
         let (report, RepairCounts { printed, waiting, ambiguous, other_topics }) =
             ask(broker, registry, "auditing", async |reader, caller| {
+                let question = &match &question.stored_rules(reader, self.stored.name.as_deref()).await?[..] {
+                    [] => question.clone(),
+                    [stored] => question.by_stored(stored)?,
+                    [..] => {
+                        return Err(LineageError::Unanswerable("the group has several rules: give --rule".to_owned()));
+                    }
+                };
                 audit::missing_inputs(reader, question, caller, scope, &mut print).await
             })?;
         written.and_then(|()| out.flush()).map_err(|error| format!("cannot write to standard output: {error}"))?;

@@ -13,6 +13,7 @@ use oncelog_client::{
 };
 use oncelog_engine::coordinator::diagnosis::{Diagnosis, DiagnosisCause, GroupStatus};
 use oncelog_engine::group::GroupType;
+use oncelog_engine::group::audits::{AuditStatus, StoredAudit};
 use oncelog_engine::group::share::letters::TOPIC_CONFIG;
 use oncelog_engine::group::streams::TaskRole;
 use oncelog_engine::{SortedMap, SortedSet};
@@ -185,6 +186,9 @@ impl Group {
         for sentence in output.status.iter().flat_map(why_stuck) {
             text = text + "\n" + &sentence + "\n";
         }
+        for (rule, status) in &output.audits {
+            text += &format!("\naudit by the rule {}: {}\n", escape(rule), escape(&status.to_string()));
+        }
         let member = |item: &MemberRow| {
             let parts: Vec<String> = item.partitions.iter().map(|item| escape(item)).collect();
             let instance = item.instance_id.as_deref().map(|id| format!(" (static: {})", escape(id)));
@@ -259,6 +263,11 @@ fn why_stuck(status: &GroupStatus) -> Vec<String> {
     sentences
 }
 
+fn audit_rows(settings: &[TopicSetting]) -> SortedMap<String, AuditStatus> {
+    let configs = settings.iter().filter_map(|it| Some((it.name.clone(), it.value.clone()?))).collect();
+    StoredAudit::all_in(&configs).into_iter().filter_map(|stored| Some((stored.name, stored.status?))).collect()
+}
+
 fn with_remedy(cause: &DiagnosisCause) -> String {
     let remedy = if cause.instance_id.is_some() { " `oncelog group remove-member` removes it now." } else { "" };
     cause.message.replace(char::is_control, " ") + remedy
@@ -312,6 +321,7 @@ async fn describe(cluster: &mut ClusterClient, name: &str) -> Result<GroupOutput
         assignor: group.assignor,
         members: group.members.into_iter().map(member).collect(),
         kind: group.kind.name(),
+        audits: audit_rows(settings.as_deref().unwrap_or_default()),
         settings: settings.map(|all| all.into_iter().filter(is_own).map(SettingRow::of).collect()),
         tasks: group.streams.as_ref().map(|streams| task_rows(&streams.tasks, &offsets)),
         not_ready: group.streams.and_then(|streams| streams.not_ready),
@@ -434,6 +444,9 @@ struct GroupOutput {
     kind: &'static str,
     /// Those that are set for this group, or `None` if the broker does not describe them.
     settings: Option<Vec<SettingRow>>,
+    /// What the broker's check of each stored rule has found.
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    audits: SortedMap<String, AuditStatus>,
     members: Vec<MemberRow>,
     /// These two are only for a streams group.
     #[serde(skip_serializing_if = "Option::is_none")]

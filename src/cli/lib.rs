@@ -36,6 +36,7 @@ mod serving;
 mod settings;
 mod skipped;
 mod storage;
+mod stored_rules;
 mod streaming;
 mod table;
 mod topic;

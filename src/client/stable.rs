@@ -19,23 +19,28 @@ pub struct StableEnd {
     pub offset: Offset,
     /// The producer id of a transaction that was open at the question, and still is. Committed records may lie after it.
     pub held_by: Option<i64>,
+    /// The first offset of the latest such transaction.
+    pub last_open: Option<Offset>,
 }
 
 impl ClusterClient {
-    /// Waits up to the timeout for the transactions that are open now. Damaged partitions are omitted.
+    /// Waits up to `patience` for the transactions that are open now. Damaged partitions are omitted.
     ///
     /// It asks for the producers, because a topic that hides aborted records tells nobody its high watermark.
     pub async fn stable_ends(
         &mut self,
         parts: &[PartitionName],
+        patience: Duration,
     ) -> Result<SortedMap<PartitionName, StableEnd>, ClientError> {
         let open = self.open_transactions(parts).await?;
-        let deadline = Instant::now() + self.request_timeout;
+        let deadline = Instant::now() + patience;
         loop {
             let ends = self.readable_offsets(parts, Isolation::ReadCommitted, OffsetSpec::End).await?;
             let with_holder = |(part, offset): (PartitionName, Offset)| {
-                let holder = open.get(&part).into_iter().flatten().filter(|(first, _)| *first >= offset).min();
-                (part, StableEnd { offset, held_by: holder.map(|(_, producer)| *producer) })
+                let holders = || open.get(&part).into_iter().flatten().filter(|(first, _)| *first >= offset);
+                let held_by = holders().min().map(|(_, producer)| *producer);
+                let last_open = holders().max().map(|(first, _)| *first);
+                (part, StableEnd { offset, held_by, last_open })
             };
             let ends: SortedMap<PartitionName, StableEnd> = ends.into_iter().map(with_holder).collect();
             if ends.values().all(|end| end.held_by.is_none()) || Instant::now() >= deadline {

@@ -14,13 +14,17 @@ use kafka_protocol::messages::{
 use tokio::time::{Instant, sleep};
 
 use oncelog_engine::catalog::ISOLATION_CONFIG;
+use oncelog_engine::group::audits::StoredAudit;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{SortedMap, SortedSet, TopicId, history};
 use oncelog_wire::HISTORY_BEHIND_TAG;
 
 use super::cluster::{RequestRecipient, text};
-use super::codes::{KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION};
+use super::codes::{
+    GROUP_AUTHORIZATION_FAILED, INVALID_REQUEST, KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED,
+    UNKNOWN_TOPIC_OR_PARTITION,
+};
 use super::{ClientError, ClusterClient, ConfigResource, Isolation, OffsetSpec, PartitionName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -164,6 +168,16 @@ impl ClusterClient {
     /// Returns all settings of a group. Its own have the origin [`SettingOrigin::Topic`].
     pub async fn group_settings(&mut self, group: &str) -> Result<Vec<TopicSetting>, ClientError> {
         self.settings_of(ConfigResource::Group, group).await
+    }
+
+    /// Returns none if the broker has no configs of groups, or the user may not describe them.
+    pub async fn stored_audits(&mut self, group: &str) -> Result<Vec<StoredAudit>, ClientError> {
+        match self.group_settings(group).await {
+            Err(failure) if matches!(failure.code(), Some(GROUP_AUTHORIZATION_FAILED | INVALID_REQUEST)) => {
+                Ok(Vec::new())
+            }
+            all => Ok(StoredAudit::all_in(&all?.into_iter().filter_map(|it| Some((it.name, it.value?))).collect())),
+        }
     }
 
     pub async fn settings_of(&mut self, of: ConfigResource, name: &str) -> Result<Vec<TopicSetting>, ClientError> {

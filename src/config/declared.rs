@@ -57,7 +57,7 @@ fn from_table(value: &Value) -> Result<DeclaredTopic, String> {
 }
 
 /// TOML parses an unquoted key such as `retention.ms` as nested tables, so this joins the names again.
-fn flatten(prefix: &str, dict: &Dict, configs: &mut SortedMap<String, String>) {
+pub(super) fn flatten(prefix: &str, dict: &Dict, configs: &mut SortedMap<String, String>) {
     for (name, value) in dict {
         match value {
             Value::Dict(_, inner) => flatten(&format!("{prefix}{name}."), inner, configs),

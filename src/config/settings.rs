@@ -13,8 +13,8 @@ use super::security::TLS_VERSIONS;
 use super::syntax::Syntax;
 use super::table::{choices, settings};
 use super::{
-    BackEndVariables, CollectorEndpoint, ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, HostPort,
-    IdPrefixTimeout, ListenerConfigs, OAuthConfig, Ratio, SchemaRegistry, Secret, TlsConfig,
+    BackEndVariables, CollectorEndpoint, ConsoleBind, DeclaredAcl, DeclaredGroupConfigs, DeclaredTopic, DeclaredUser,
+    HostPort, IdPrefixTimeout, ListenerConfigs, OAuthConfig, Ratio, SchemaRegistry, Secret, TlsConfig,
 };
 
 /// Kafka's clients carry durations and sizes as 32-bit numbers.
@@ -315,6 +315,7 @@ settings! {
     }
 
     create_topics: Vec<DeclaredTopic> = "", Accepts::Topics, "topics that startup creates, or updates if their declaration has changed";
+    group_configs: DeclaredGroupConfigs = "", Parsed(Syntax::GroupConfigs), "configs that every startup sets on groups, such as their audit rules";
 
     [transactions: Transactions] {
         version: i16 = 1, count("", 1, 2),
@@ -436,6 +437,7 @@ settings! {
             "retention of an empty group's offsets";
         offsets_retention_check_interval_ms: i64, ms(1, YEARS), kafka "offsets.retention.check.interval.ms",
             "interval between checks for expired offsets and transactional ids";
+        audit_interval_ms: i64 = 10_000, ms(10, 3_600_000), "interval between the checks of a stored audit rule";
         // Despite the name, the length is counted in UTF-16 code units (O-614).
         offset_metadata_max_bytes: usize, bytes(0, INT), kafka "offset.metadata.max.bytes",
             "maximum size of the metadata of a committed offset";

@@ -34,6 +34,7 @@ pub(super) enum Syntax {
     Principals,
     Users,
     Acls,
+    GroupConfigs,
 }
 
 const ORDINAL: &str = "ordinal";
@@ -77,6 +78,7 @@ impl Syntax {
             Self::PrefixTimeouts => prefix_timeouts(value).and(list(value, ','))?.join(","),
             Self::Principals => principals(value)?.join(";"),
             Self::Users => users::show(value)?,
+            Self::GroupConfigs => super::declared_groups::read(value)?.into_keys().collect::<Vec<_>>().join(","),
             Self::Acls => rules(value)?.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),
         })
     }
@@ -100,6 +102,7 @@ impl Syntax {
             Self::PrefixTimeouts => "prefixes with their milliseconds, such as flink-:3600000,etl:1800000",
             Self::Principals => "principals with semicolons between them, such as User:admin;User:CN=ops",
             Self::Users => "NAME:PASSWORD for each user, as a list or with commas between them",
+            Self::GroupConfigs => "name and configs for each group, or lines such as billing:batch.job=true",
             Self::Acls => {
                 "rules such as allow alice Read,Write topic orders, as a list or with semicolons between them"
             }

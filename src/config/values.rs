@@ -10,7 +10,10 @@ use super::accepts::whole;
 use super::settings::SETTINGS;
 use super::sources::{Entry, ValueOrigin};
 use super::table::find;
-use super::{CollectorEndpoint, ConfigError, ConsoleBind, DeclaredTopic, HostPort, Ratio, declared, syntax};
+use super::{
+    CollectorEndpoint, ConfigError, ConsoleBind, DeclaredGroupConfigs, DeclaredTopic, HostPort, Ratio, declared,
+    declared_groups, syntax,
+};
 
 /// The entry in effect for each key. A setting that has no value has no entry.
 pub(super) struct Values(SortedMap<String, Entry>);
@@ -92,6 +95,7 @@ from_value! {
     CollectorEndpoint => |value| Self::read(value.as_str()?),
     Ratio => |value| Self::read(value),
     Vec<DeclaredTopic> => |value| declared::read(value).ok(),
+    DeclaredGroupConfigs => |value| declared_groups::read(value).ok(),
 }
 
 impl<T: FromValue> FromValue for Option<T> {

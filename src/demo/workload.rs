@@ -6,8 +6,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-use oncelog_client::{BootstrapOptions, ClientError, ClusterClient, KafkaProducer, PartitionName};
+use oncelog_client::{BootstrapOptions, ClientError, ClusterClient, ConfigResource, KafkaProducer, PartitionName};
 use oncelog_engine::SortedMap;
+use oncelog_engine::group::audits::{AuditConfigKey, DEFAULT_RULE_NAME};
 
 use super::counters::Counters;
 
@@ -22,6 +23,12 @@ const PAYMENTS: (&str, i32) = ("demo-payments", 3);
 const INVOICES: (&str, i32) = ("demo-invoices", 3);
 const LEDGER: (&str, i32) = ("demo-ledger", 1);
 const AUDIT: (&str, i32) = ("demo-audit", 1);
+
+/// What the services of the shop promise. The broker checks that, and so finds the lost order unasked.
+const RULES: [(&str, &str); 2] = [
+    ("demo-settlement", "--match trace --inputs demo-orders --results demo-invoices"),
+    ("demo-booking", "--match key --inputs demo-invoices --results demo-ledger"),
+];
 
 pub(super) struct Workload {
     bootstrap: BootstrapOptions,
@@ -52,12 +59,20 @@ impl Workload {
         }
     }
 
-    /// Connects, and creates the topics if they may be missing.
+    /// Connects, and creates the topics and the rules if they may be missing.
     pub(super) async fn connect(&self, client_id: &str) -> Result<ClusterClient, ClientError> {
         let mut cluster = ClusterClient::connect(&self.bootstrap, client_id, REQUEST_TIMEOUT).await?;
         if !self.topics_exist.load(Ordering::Relaxed) {
             for (name, count) in [ORDERS, PAYMENTS, INVOICES, LEDGER, AUDIT] {
                 cluster.ensure_topic(name, count, SETTINGS).await?;
+            }
+            for (group, rule) in RULES {
+                let key = AuditConfigKey::Rule.of(DEFAULT_RULE_NAME);
+                match cluster.alter_settings(ConfigResource::Group, group, &[(&key, Some(rule))]).await {
+                    // The load also runs for a user who may not configure groups, and on a broker that stores no rules.
+                    Err(failure) if failure.code().is_some() => {}
+                    stored => stored?,
+                }
             }
             self.topics_exist.store(true, Ordering::Relaxed);
         }

@@ -2,7 +2,7 @@
 //! [`LineageReader::read_span`] serves the many short ranges that entries of the history name.
 
 use std::ops::{ControlFlow, Range};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,6 +33,16 @@ pub struct LineageSpaceLimits {
     pub spill_dir: PathBuf,
     /// The most bytes of ids. The files take up to three times as much.
     pub spill_bytes: u64,
+}
+
+impl LineageSpaceLimits {
+    /// Returns the limits within a broker, where the files must leave the logs their room.
+    pub fn in_data_dir(data_dir: &Path, memory_bytes: usize) -> std::io::Result<Self> {
+        const MAX_SPILL_BYTES: u64 = 256 << 20;
+        let space = rustix::fs::statvfs(data_dir)?;
+        let spill_bytes = MAX_SPILL_BYTES.min(space.f_bavail.saturating_mul(space.f_frsize) / 16);
+        Ok(Self { memory_bytes, spill_dir: data_dir.to_owned(), spill_bytes })
+    }
 }
 
 /// Why records were not read.

@@ -28,6 +28,7 @@
 //! `ids.rs`, and for the consumers that read aborted records, whose number their caller bounds. `software.rs` bounds the
 //! names of client libraries.
 
+mod audits;
 mod by_group;
 mod cluster;
 mod compaction;
@@ -71,6 +72,7 @@ pub use topics::StableLag;
 pub use traffic::TopicTraffic;
 pub use transactions::{HeldBackGauges, LostCommitGauges, OpenTxnGauges};
 
+use audits::Audits;
 use by_group::ByGroup;
 use cluster::Cluster;
 use compaction::Compaction;
@@ -119,6 +121,7 @@ const WRONG_LISTENERS: &str = "Connections from other machines to a listener tha
 /// - `damage.rs`: the scrub and damaged partitions
 /// - `groups.rs`: consumer groups and their lag
 /// - `services.rs`: the age of each group's lag, and its diagnosis
+/// - `audits.rs`: the findings of stored audit rules
 /// - `by_group.rs`: transactions by group
 /// - `topics.rs`: last stable offset lag by topic
 /// - `traffic.rs`: records and bytes by topic
@@ -148,6 +151,7 @@ pub struct Metrics {
     partitions: IntGauge,
     groups: Groups,
     services: Services,
+    audits: Audits,
     by_group: ByGroup,
     streams: Streams,
     fetches: Fetches,
@@ -208,6 +212,7 @@ impl Metrics {
             partitions: registrar.int_gauge("partitions", "Number of partitions of all topics")?,
             groups: Groups::new(&registrar, dropped)?,
             services: Services::new(&registrar)?,
+            audits: Audits::new(&registrar)?,
             by_group: ByGroup::new(&registrar)?,
             streams: Streams::new(&registrar)?,
             fetches: Fetches::new(&registrar)?,
@@ -313,6 +318,7 @@ impl Metrics {
     /// Encodes all metrics in the Prometheus text format ([`CONTENT_TYPE`]).
     pub fn render(&self) -> Result<Vec<u8>, Error> {
         let _services = self.services.filling.lock();
+        let _audits = self.audits.filling.lock();
         let _software = self.software.filling.lock();
         let gather = || self.streams.with_lock(|| self.ids.with_lock(|| self.registry.gather()));
         let mut families = self.lag.with_lock(|| self.groups.with_lock(gather));

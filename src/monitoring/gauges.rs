@@ -31,6 +31,7 @@ impl BrokerMonitor {
             self.broker.metrics().trace_spans_dropped(traces.take_dropped());
         }
         self.broker.connected().clients.set_gauges(self.broker.metrics());
+        self.set_audit_gauges();
         self.set_partition_gauges(self.scan_partitions(high_watermarks));
     }
 

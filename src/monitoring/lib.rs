@@ -1,4 +1,4 @@
-//! What operators see of a running broker without asking for it: the gauges, and warnings in the log. Both HTTP ports
+//! What operators see of a running broker without asking for it: the gauges, warnings in the log, and the findings of audits. Both HTTP ports
 //! describe transactions and faults with the same code.
 //!
 //! This crate must not know HTTP, nor who asks.
@@ -6,6 +6,7 @@
 //! Gauges come from the partitions' published values and from queries to the coordinator. Ages come from stored times, so a
 //! restart does not reset them. A value that is not known yet is absent, and not 0. `sampling` says when they are set.
 
+mod audits;
 mod ends;
 mod faults;
 mod gauges;
@@ -39,6 +40,7 @@ pub struct BrokerMonitor {
     traces: Option<Arc<BrokerTracer>>,
     pub started_wall_ms: i64,
     pub replays: RunningReplays,
+    audits: audits::AuditStatuses,
     ends_cache: ends::EndsCache,
     sampling: sampling::Sampling,
     services: Arc<Mutex<services::ServiceWatch>>,
@@ -52,6 +54,7 @@ impl BrokerMonitor {
             config,
             traces,
             replays: RunningReplays::default(),
+            audits: audits::AuditStatuses::default(),
             ends_cache: ends::EndsCache::default(),
             sampling: sampling::Sampling::new(),
             services: Arc::default(),

@@ -1,10 +1,15 @@
-//! Creates and updates the topics that the configuration declares, before clients are served.
+//! Creates and updates the topics and the group configs that the configuration declares, before clients are served.
 
 use oncelog_config::{Config, DeclaredTopic};
 use oncelog_engine::catalog::{
-    Catalog, CatalogError, CreateTopic, DeclaredTopicsPlan, NameCase, TopicDifference, TopicSettings, check_name,
+    AlterOp, Catalog, CatalogError, ChangeConfigs, ConfigAlteration, ConfigChange, CreateTopic, DeclaredTopicsPlan,
+    NameCase, ResourceKind, TopicDifference, TopicSettings, check_name,
 };
+use oncelog_engine::group::GroupOverrides;
+use oncelog_engine::group::audits::StoredAudit;
 use oncelog_engine::{Refusal, history};
+use oncelog_lineage::audit::AuditRule;
+use oncelog_runtime::audit::ChangeAuthor;
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::broker::declared::{invalid_topic, topic_spec};
 use oncelog_runtime::cluster::{KnownMembers, Leadership};
@@ -18,6 +23,7 @@ pub(super) fn check(config: &Config) -> Result<(), StartError> {
     let defaults = defaults(config, NameCase::Distinguished);
     defaults.levels.check().map_err(StartError)?;
     declared_access::check_each(config)?;
+    check_groups(config)?;
     config.create_topics.iter().map(topic_spec).try_for_each(|spec| {
         check_name(&spec.name).map_err(|why| invalid(&spec.name, &why.to_string()))?;
         TopicSettings::of(&spec.configs, &defaults.levels).map(drop).map_err(|why| invalid(&spec.name, &why.message))
@@ -32,7 +38,7 @@ pub(super) fn check_as_new(config: &Config) -> Result<(), StartError> {
     planned.into_iter().try_for_each(|(name, plan)| plan.map(drop).map_err(|why| invalid(&name, &why.message)))
 }
 
-/// Applies the declared topics, users and ACLs.
+/// Applies the declared topics, group configs, users and ACLs.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
     // Every member may have the same declarations. If each one stopped when it took over, none would be left.
     let is_among_others = |view: KnownMembers| view.is_open || view.members.len() > 1;
@@ -56,8 +62,39 @@ pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), Star
         tracing::warn!(?why, "the settings that keep data are not stored, so give them at the next startup too");
     }
     declare_topics(broker, &config.create_topics).await.or_else(|error| skip("create_topics", error))?;
+    declare_groups(broker, config).await.or_else(|error| skip("group_configs", error))?;
     declared_access::declare(broker, config).await.or_else(|error| skip("all declared users and ACLs", error))?;
     broker.limit_state(config.memory.state_bytes).await.map_err(failed)
+}
+
+fn check_groups(config: &Config) -> Result<(), StartError> {
+    for (group, configs) in &config.group_configs {
+        let set =
+            |(key, value): (&String, &String)| ConfigAlteration { key: key.clone(), op: AlterOp::Set(value.clone()) };
+        let altered = GroupOverrides::default().altered(configs.iter().map(set).collect(), &config.groups.config());
+        altered.map_err(|why| invalid_group(group, &why.message))?;
+        for stored in StoredAudit::all_in(configs) {
+            stored.rule.parse::<AuditRule>().map_err(|why| invalid_group(group, &why))?;
+        }
+    }
+    Ok(())
+}
+
+async fn declare_groups(broker: &Broker, config: &Config) -> Result<(), StartError> {
+    for (group, configs) in &config.group_configs {
+        let keys = configs.iter().map(|(key, value)| (key.clone(), ChangeConfigs::SET, Some(value.clone()))).collect();
+        let change = ChangeConfigs { kind: ResourceKind::GROUP, name: group.clone(), change: ConfigChange::Keys(keys) };
+        match broker.change_configs(Some(&ChangeAuthor::settings()), vec![change], false).await {
+            Ok(mut results) => results.pop().unwrap_or(Ok(())).map_err(|why| invalid_group(group, &why.message))?,
+            // A full disk must not stop a startup.
+            Err(why) => tracing::warn!(group, ?why, "declared configs are not applied until the next startup"),
+        }
+    }
+    Ok(())
+}
+
+fn invalid_group(group: &str, why: &str) -> StartError {
+    StartError(format!("group_configs declares {group:?}, which is invalid: {why}"))
 }
 
 /// Applies the differences between the declarations and the catalog. All are validated before any is applied.

@@ -13,7 +13,7 @@
 //!    Every other partition is opened at its first use. Damage that an earlier run has found is reported again.
 //!    The startup ends here if a default would delete what earlier settings have kept (`lifetimes.rs`).
 //! 7. **Start the threads** of the coordinator, the journal, the partition pool, retention, compaction and disk space.
-//! 8. **Apply the topics, users and ACLs** from the configuration, with the same commands that client requests use.
+//! 8. **Apply the topics, group configs, users and ACLs** from the configuration, with the same commands that client requests use.
 //! 9. **Listen and accept.** No request is read earlier, so no client sees a partly recovered state.
 //!
 //! The steps are the same after a crash and after a clean shutdown. If startup is interrupted, the next one repeats it.
@@ -206,6 +206,9 @@ fn accept(
         }
     };
     serving.spawn(|stopping| Arc::clone(&ops.monitor).run(stopping));
+    if let Some((network, (listener, _))) = serving.network.upgrade().zip(ops.bound.first()) {
+        serving.spawn(|stopping| Arc::clone(&ops.monitor).check_audit_rules(network, listener.clone(), stopping));
+    }
     serving.spawn(|stopping| dead_letters::task::run(Arc::clone(&ops.broker), Arc::clone(&ops.config), stopping));
     if ops.config.transactions.history {
         serving.spawn(|stopping| history::task::run(Arc::clone(&ops.broker), stopping));

@@ -15,7 +15,17 @@ const FILES: [&str; 1] = ["std::fs"];
 const FORBIDDEN: &[(&[&str], &[&str])] = &[
     (&["engine"], &["std::net", "std::thread"]),
     (
-        &["engine", "wire", "store", "cluster", "lineage/audit/balance", "cli/cluster", "tools/verify", "tools/repair"],
+        &[
+            "engine",
+            "wire",
+            "store",
+            "cluster",
+            "lineage/audit/balance",
+            "lineage/audit/ledger",
+            "cli/cluster",
+            "tools/verify",
+            "tools/repair",
+        ],
         &ASYNC,
     ),
     (

@@ -1,10 +1,12 @@
-// A group's audit: a form for the rule, and the ids whose inputs and results do not balance by it.
-import { now, useLongAsk } from '../api.js';
+// A group's audit: its stored rules, a form for a rule, and the ids whose inputs and results do not balance by it.
+import { now, useAsk, useLongAsk } from '../api.js';
 import { html, useMemo } from '../html.js';
+import { may } from '../rights.js';
 import { adjust, Link } from '../router.js';
-import { Choice, Failed, Notice, Searching } from '../ui/bits.js';
+import { Choice, Failed, Notice, Searching, Waiting } from '../ui/bits.js';
 import { Table } from '../ui/table.js';
 import { Raw } from '../ui/text.js';
+import { StoredRule, storedRules, StoreRule } from './rules.js';
 
 /** @import * as T from '../types.js' */
 
@@ -52,7 +54,7 @@ function RuleForm({ query, again }) {
     event.preventDefault();
     const typed = new FormData(/** @type {HTMLFormElement} */ (event.target));
     const rule = collect((name) => typed.get(name));
-    if (NAMES.every((name) => rule[name] === (query[name] ?? ''))) again(); else adjust(rule);
+    if (!query.rule && NAMES.every((name) => rule[name] === (query[name] ?? ''))) again(); else adjust({ ...rule, rule: '' });
   };
   return html`<form class="rule" aria-label="Rule" onSubmit=${submit}>
     ${FIELDS.map(([name, label, placeholder]) => html`<label class="field"><span>${label}</span><input name=${name} placeholder=${placeholder} value=${query[name] ?? ''} /></label>`)}
@@ -67,17 +69,33 @@ function Suggested({ suggestion: { flags, fit } }) {
     <span class="mono"><${Raw} text=${flags.map(([name, value]) => `--${name} ${value}`).join(' ')} /></span><span class="dim">${fit}</span></div>`;
 }
 
-/** @param {{ id: string, query: T.Given }} props */
-export function Audit({ id, query }) {
+/** @param {{ id: string, query: T.Given, offer: (rule: string) => T.Content }} props */
+function Counted({ id, query, offer }) {
   const { age = '86400000' } = query;
   const since = useMemo(() => (age === 'all' ? undefined : now() - Number(age)), [age]);
-  const { answer, problem, progress, again } = useLongAsk(/** @type {const} */ (`/v1/groups/${encodeURIComponent(id)}/audit`), { since_unix_ms: since, ...ruleOf(query) });
+  const { answer, problem, progress, again } = useLongAsk(/** @type {const} */ (`/v1/groups/${encodeURIComponent(id)}/audit`), { since_unix_ms: since, rule: query.rule, ...ruleOf(query) });
   const rule = collect((name) => query[name]);
   const [kind, heading] = answer ? headline(answer) : [];
   return html`<div class="bar"><${Choice} label="Time" name="age" value=${age} options=${AGES} onChange=${(/** @type {string} */ next) => adjust({ age: next })} /></div>
     <${RuleForm} key=${JSON.stringify(rule)} query=${query} again=${again} />
     <${Failed} problem=${problem} />${!answer && !problem && html`<${Searching} progress=${progress} />`}
     ${answer && html`<${Notice} kind=${kind}><p><strong>${heading}</strong> <${Raw} text=${[...answer.doubts, ...answer.summary].join(' ')} />${answer.rule !== null && html` <span class="mono"><${Raw} text=${answer.rule} /></span>`}</p></${Notice}>
+      ${answer.rule !== null && offer(answer.rule)}
       ${answer.suggestions.map((suggestion) => html`<${Suggested} suggestion=${suggestion} />`)}
       ${answer.findings.length > 0 && html`<div class="audit"><${Table} stack caption="Audit of ${id}" columns=${columns(rule.match ? { group: id, ...rule } : {})} items=${answer.findings} keyOf=${(/** @type {T.Finding} */ _, /** @type {number} */ at) => at} /></div>`}`}`;
+}
+
+/** @param {{ id: string, group: T.Guarded | null, query: T.Given }} props */
+export function Audit({ id, group, query }) {
+  const sees = may(group, 'DescribeConfigs');
+  const { answer, problem, again } = useAsk(sees ? /** @type {const} */ (`/v1/groups/${encodeURIComponent(id)}/settings`) : null, {}, { every_ms: 2000 });
+  if (sees && !answer && !problem) return html`<${Waiting} />`;
+  const stored = storedRules(answer?.settings ?? []);
+  const offer = (/** @type {string} */ rule) => !query.rule && !stored.some((each) => each.rule === rule) && html`<${StoreRule} id=${id} group=${group} rule=${rule} taken=${stored.map((each) => each.name)} again=${again} />`;
+  // A count reads both topics, which a visit to the stored findings should not start.
+  const counts = stored.length === 0 || !!query.rule || NAMES.some((name) => query[name]);
+  return html`<${Failed} problem=${problem} />${stored.map((each) => html`<${StoredRule} key=${each.name} id=${id} group=${group} stored=${each} again=${again} />`)}
+    ${answer && stored.length === 0 && html`<p class="scan">The group has no stored rule, so the broker does not audit it by itself.</p>`}
+    ${stored.length > 0 && html`<h2 class="section">Count by a rule</h2>`}
+    ${counts ? html`<${Counted} id=${id} query=${query} offer=${offer} />` : html`<${RuleForm} query=${query} again=${() => adjust({ rule: stored[0]?.name })} />`}`;
 }

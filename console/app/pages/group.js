@@ -163,7 +163,7 @@ export function Group({ id, tab = '', query }) {
     ${!absent && html`<${Failed} ...${{ problem, since_ms, again }} />`}
     <nav class="tabs" aria-label="Parts of the group">${TABS.map(([key, text]) => html`<${Link} to=${['groups', id, key].filter(Boolean)} aria-current=${tab === key ? 'page' : undefined}>${text}</${Link}>`)}</nav>
     ${!group && !problem && html`<${Waiting} />`}
-    ${tab === 'audit' && html`<${Audit} id=${id} query=${query} />`}
+    ${tab === 'audit' && (group || problem) && html`<${Audit} id=${id} group=${group} query=${query} />`}
     ${tab === 'settings' && (group || absent) && html`<${Settings} path=${path} group=${group} />`}
     ${tab === '' && group && html`${group.overtaken && html`<${Overtaken} last=${group.overtaken} />`}<${Causes} group=${group} onRemove=${setAway} /><${Why} group=${group} />
       ${group.streams && html`<${Tasks} id=${id} tasks=${group.streams.tasks} />`}
@@ -193,8 +193,8 @@ function Settings({ path, group }) {
     { head: 'Set by', rank: 2, cell: (each) => (each.source === 'group' ? 'this group' : html`<span class="dim">the broker's default</span>`) },
     { head: 'Actions', act: true, cell: (each) => html`<button type="button" class="quiet" ...${needs(group, 'AlterConfigs')} onClick=${() => setAsked(each)}>Change</button>` },
   ];
-  const items = answer.settings.filter((each) => each.source === 'group' || !group || APPLYING[group.group_type].test(each.name));
+  const items = answer.settings.filter((each) => !each.name.startsWith('audit.') && (each.source === 'group' || !group || each.name === 'batch.job' || APPLYING[group.group_type].test(each.name)));
   return html`<${Table} stack caption="Settings of the group" columns=${columns} items=${items} keyOf="name" />
-    ${group?.group_type === 'classic' && html`<p class="scan">These settings apply only when the members use <code>group.protocol=consumer</code>. Members of a classic group set their own timeouts.</p>`}
+    ${group?.group_type === 'classic' && html`<p class="scan">The consumer settings apply only when the members use <code>group.protocol=consumer</code>. Members of a classic group set their own timeouts.</p>`}
     ${asked && html`<${Change} setting=${asked} title=${asked.name} path=${path} onClose=${() => setAsked(null)} />`}`;
 }

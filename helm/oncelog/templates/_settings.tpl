@@ -9,6 +9,8 @@
 - name: {{ $name }}
   {{- if and (eq $key "create_topics") (kindIs "slice" $value) }}
   value: {{ include "oncelog.topics" $value | quote }}
+  {{- else if and (eq $key "group_configs") (kindIs "slice" $value) }}
+  value: {{ include "oncelog.groupConfigs" $value | trim | quote }}
   {{- else }}
   value: {{ include "oncelog.text" $value | quote }}
   {{- end }}
@@ -55,7 +57,16 @@
 {{- join "," $topics }}
 {{- end }}
 
-{{/* A topic's configs as flat YAML. `--set` turns a name such as retention.ms into nested maps. */}}
+{{/* A list of groups with their configs as lines, `GROUP:KEY=VALUE`. */}}
+{{- define "oncelog.groupConfigs" -}}
+{{- range $group := . }}
+{{- range $key, $value := include "oncelog.topicConfigs" (dict "prefix" "" "tree" $group.configs) | fromYaml }}
+{{ $group.name }}:{{ $key }}={{ replace "\n" " " $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The configs of a topic or a group as flat YAML. `--set` turns a name such as retention.ms into nested maps. */}}
 {{- define "oncelog.topicConfigs" -}}
 {{- range $key, $value := .tree }}
 {{- if kindIs "map" $value }}

@@ -18,7 +18,7 @@ spec:
   groups:
     {{- $excluded := .excludeRules }}
     {{- $labels := .ruleLabels }}
-    {{- $bases := dict "runbook_url" .runbookBase "dashboard" .dashboardBase }}
+    {{- $bases := dict "runbook_url" .runbookBase "dashboard" .dashboardBase "console" $.Values.metrics.dashboards.consoleUrl }}
     {{- /* A pending Pod is no target, and another release must not hide that. Only our monitors are known to set these labels. */}}
     {{- $noBroker := `absent(up{job="oncelog"})` }}
     {{- $noOwnBroker := printf `label_replace(%s, "namespace", %q, "", "")` $noBroker $.Release.Namespace }}

@@ -47,6 +47,7 @@ pub(super) async fn change(ctx: &Ctx, call: &Call, changes: Vec<ChangeConfigs>, 
     let authorize = |one: &ChangeConfigs| {
         let rights = call.rights(ctx);
         rights.configs(Operation::AlterConfigs, one.kind, &one.name)?;
+        one.audited_topics().iter().try_for_each(|topic| rights.topic(Operation::Read, topic))?;
         one.dead_letter_topics().try_for_each(|topic| rights.topic(Operation::Write, topic))
     };
     let verdicts: Vec<_> = changes.iter().map(authorize).collect();

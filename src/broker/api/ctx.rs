@@ -14,6 +14,7 @@ use oncelog_config::{Config, ListenerName};
 use oncelog_engine::activity::ClientActivity;
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::coordinator::clients::TxnClient;
+use oncelog_engine::group::audits::AUDIT_CLIENT_ID;
 use oncelog_engine::history::READER_CLIENT_ID;
 use oncelog_engine::{Refusal, SortedSet, TransactionalId};
 use oncelog_runtime::audit::ChangeAuthor;
@@ -145,8 +146,8 @@ impl Call {
 
     /// Whether the client is one of oncelog's commands. They read what their user asks for, and are no application to advise.
     pub(super) fn is_own_command(&self) -> bool {
-        const CLIENT_IDS: [&str; 5] =
-            ["oncelog", "oncelog-admin", "oncelog-doctor", "oncelog-import", READER_CLIENT_ID];
+        const CLIENT_IDS: [&str; 6] =
+            ["oncelog", "oncelog-admin", "oncelog-doctor", "oncelog-import", AUDIT_CLIENT_ID, READER_CLIENT_ID];
         self.client_id.as_deref().is_some_and(|client_id| CLIENT_IDS.contains(&client_id))
     }
 

@@ -6,6 +6,7 @@ use crate::catalog::create::no_such_topic;
 use crate::catalog::describe::{ResourceKind, check_own_id};
 use crate::catalog::settings::{excerpt, invalid};
 use crate::catalog::{AlterOp, Catalog, CatalogError, ConfigAlteration, Topic, TopicDefaults, TopicSettings, names};
+use crate::group::audits::audited_topics;
 use crate::group::share::letters::TOPIC_CONFIG;
 use crate::{Refusal, SortedMap, SortedSet};
 
@@ -33,6 +34,12 @@ impl ChangeConfigs {
         let entries = self.change.entries().into_iter().filter(|_| self.kind == ResourceKind::GROUP);
         let named = entries.filter(|(key, op, _)| *key == TOPIC_CONFIG && *op == Self::SET);
         named.filter_map(|(.., value)| value.map(str::trim)).filter(|name| !name.is_empty())
+    }
+
+    /// Returns the topics of the audit rules that it gives a group. Findings tell of their records, so the author needs Read on them.
+    pub fn audited_topics(&self) -> Vec<String> {
+        let entries = self.change.entries().into_iter().filter(|_| self.kind == ResourceKind::GROUP);
+        entries.flat_map(|(key, _, value)| audited_topics(key, value.unwrap_or_default())).collect()
     }
 }
 

@@ -4,9 +4,10 @@
 use std::sync::Arc;
 
 use super::CoordinatorState;
-use super::memory::{STATE_IS_FULL, StateKind, group_bytes};
+use super::memory::{STATE_IS_FULL, StateKind, configs_bytes};
 use super::rows::{RowKey, RowValue};
 use crate::catalog::{CatalogError, ConfigChange};
+use crate::group::audits::{AuditCheckpoint, MAX_RULES};
 use crate::group::{GroupConfig, GroupOverrides, GroupSettings};
 use crate::{GroupId, Refusal};
 
@@ -24,21 +25,38 @@ impl CoordinatorState {
             ConfigChange::Keys(_) => Arc::clone(&before),
             ConfigChange::All(_) => Arc::default(),
         };
-        let after = Arc::new(base.altered(change.alterations()?, broker)?);
+        let after = Arc::new(base.altered(change.alterations()?, broker)?.succeeding(&before));
         let limit = self.limits.groups;
         let is_empty = after.configs().is_empty();
         if before.configs().is_empty() && !is_empty && limit > 0 && self.group_configs.has_at_least(limit) {
             let message = "The number of groups with configs has reached groups.max_groups.".to_owned();
             return Err(CatalogError { refusal: Refusal::PolicyViolation, message });
         }
-        if before.configs().is_empty() && !is_empty {
-            self.admit(StateKind::Groups, group_bytes(id, 0), id.as_str())
-                .map_err(|refusal| CatalogError { refusal, message: STATE_IS_FULL.to_owned() })?;
+        let new_rules = after.audit_rules().saturating_sub(before.audit_rules());
+        let rules = || self.group_configs.iter().map(|(_, configs)| configs.audit_rules()).sum::<usize>();
+        if new_rules > 0 && rules().saturating_add(new_rules) > MAX_RULES {
+            let message = format!("A broker has at most {MAX_RULES} audit rules.");
+            return Err(CatalogError { refusal: Refusal::PolicyViolation, message });
         }
+        let [old, new] = [&before, &after].map(|it| if it.configs().is_empty() { 0 } else { configs_bytes(id, it) });
+        self.admit(StateKind::Groups, new.saturating_sub(old), id.as_str())
+            .map_err(|refusal| CatalogError { refusal, message: STATE_IS_FULL.to_owned() })?;
         if !validate_only && after != before {
             self.put_group_configs(id, (!is_empty).then_some(after));
         }
         Ok(())
+    }
+
+    /// Does nothing if the rule has changed meanwhile. The check bounds its own size, and must go on in a state that is full.
+    pub fn store_audit(&mut self, checkpoint: &AuditCheckpoint) {
+        if let Some(configs) = self.group_configs(&checkpoint.group).with_checkpoint(checkpoint) {
+            self.put_group_configs(&checkpoint.group, Some(Arc::new(configs)));
+        }
+    }
+
+    pub fn audited_groups(&self) -> Vec<(GroupId, Arc<GroupOverrides>)> {
+        let audited = self.group_configs.iter().filter(|(_, configs)| configs.audit_rules() > 0);
+        audited.map(|(id, configs)| (id.clone(), Arc::clone(configs))).collect()
     }
 
     pub(super) fn put_group_configs(&mut self, id: &GroupId, configs: Option<Arc<GroupOverrides>>) {

@@ -8,7 +8,7 @@ use super::offsets::OffsetKey;
 use super::{CoordinatorState, LimitKind, ReachedLimit};
 use crate::catalog::{CatalogError, TopicSettings, name_bytes};
 use crate::counts::without;
-use crate::group::AnyGroup;
+use crate::group::{AnyGroup, GroupOverrides};
 use crate::txn::{ConsumerOffset, TxnMetadata};
 use crate::{GroupId, PartitionId, Refusal, TransactionalId};
 
@@ -85,7 +85,11 @@ pub(super) fn topic_bytes(topics: usize, partitions: usize) -> usize {
     topics.saturating_mul(TOPIC_BYTES).saturating_add(partitions.saturating_mul(PARTITION_BYTES))
 }
 
-/// A group whose members take `members` bytes, or the configs of a group.
+pub(super) fn configs_bytes(id: &GroupId, configs: &GroupOverrides) -> usize {
+    group_bytes(id, configs.audit_bytes())
+}
+
+/// A group whose members take `members` bytes.
 pub(super) fn group_bytes(id: &GroupId, members: usize) -> usize {
     GROUP_BYTES.saturating_add(id.as_str().len().saturating_mul(3)).saturating_add(members)
 }
@@ -153,8 +157,8 @@ impl CoordinatorState {
         for (id, group) in self.groups.iter() {
             fresh.change(StateKind::Groups, 0, group_bytes(id, group.bytes()));
         }
-        for (id, _) in self.group_configs.iter() {
-            fresh.change(StateKind::Groups, 0, group_bytes(id, 0));
+        for (id, configs) in self.group_configs.iter() {
+            fresh.change(StateKind::Groups, 0, configs_bytes(id, configs));
         }
         for (key, stored) in self.offsets.iter() {
             fresh.change(StateKind::Offsets, 0, offset_bytes(&key.group, &stored.position));

@@ -300,8 +300,9 @@ impl CoordinatorState {
             }
             self.timers.groups.set(CoordinatorTimer::Group(id), at);
         }
-        for RowChange { key: id, before, exists } in self.group_configs.commit_changes() {
-            let [old, new] = [before.is_some(), exists].map(|exists| if exists { group_bytes(&id, 0) } else { 0 });
+        for RowChange { key: id, before, .. } in self.group_configs.commit_changes() {
+            let sizes = [before.as_ref(), self.group_configs.get(&id)];
+            let [old, new] = sizes.map(|configs| configs.map_or(0, |configs| memory::configs_bytes(&id, configs)));
             self.usage.change(StateKind::Groups, old, new);
             self.note_for_wakeups(&id, None);
         }

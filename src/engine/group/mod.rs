@@ -21,6 +21,7 @@
 //! requests go to [`join_unknown`] and [`commit_to_unknown`].
 
 mod any;
+pub mod audits;
 mod awaited;
 pub mod consumer;
 mod deadlines;

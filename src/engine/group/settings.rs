@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
 use super::GroupConfig;
+use super::audits::{self, AuditCheckpoint, AuditConfigKey};
 use super::share::letters::{COPY_CONFIG, DeadLetterConfig, TOPIC_CONFIG};
 use super::streams::ASSIGNOR;
 use crate::catalog::{
@@ -316,6 +317,44 @@ impl GroupOverrides {
         &self.0
     }
 
+    /// Returns the configs without what the broker has stored for audits.
+    pub fn set_by_users(&self) -> SortedMap<String, String> {
+        let is_set = |key: &str| AuditConfigKey::parse(key).is_none_or(|(kind, _)| kind.is_settable());
+        self.0.iter().filter(|(key, _)| is_set(key)).map(|(key, value)| (key.clone(), value.clone())).collect()
+    }
+
+    pub fn audit_rules(&self) -> usize {
+        audits::rules_in(&self.0).count()
+    }
+
+    pub fn audit_ledger(&self, rule_name: &str) -> Option<&str> {
+        self.0.get(&AuditConfigKey::Ledger.of(rule_name)).map(String::as_str)
+    }
+
+    /// Returns the size of all that belongs to audits. The other configs are short.
+    pub fn audit_bytes(&self) -> usize {
+        self.0.iter().filter(|(key, _)| AuditConfigKey::parse(key).is_some()).map(|(_, value)| value.len()).sum()
+    }
+
+    /// Returns `None` if the checkpoint's rule is gone.
+    pub fn with_checkpoint(
+        &self,
+        AuditCheckpoint { name, rule, status, ledger, .. }: &AuditCheckpoint,
+    ) -> Option<Self> {
+        self.0.get(&AuditConfigKey::Rule.of(name)).filter(|stored| *stored == rule)?;
+        let mut configs = self.0.clone();
+        configs.insert(AuditConfigKey::Status.of(name), status.clone());
+        configs.insert(AuditConfigKey::Ledger.of(name), ledger.clone());
+        Some(Self(configs))
+    }
+
+    /// Takes over what the broker has stored for the rules that are unchanged.
+    #[must_use]
+    pub fn succeeding(mut self, before: &Self) -> Self {
+        audits::carry_over(&before.0, &mut self.0);
+        self
+    }
+
     pub fn is_batch_job(&self) -> bool {
         self.0.get(BATCH_JOB).is_some_and(|it| it.eq_ignore_ascii_case("true"))
     }
@@ -334,6 +373,11 @@ impl GroupOverrides {
         let invalid = |message| CatalogError { refusal: Refusal::InvalidConfig, message };
         let mut configs = self.0.clone();
         for ConfigAlteration { key: name, op } in changes {
+            if let Some((kind, rule)) = AuditConfigKey::parse(&name) {
+                let altered = audits::alter(&mut configs, kind, rule, op);
+                altered.map_err(|why| invalid(format!("Invalid value for {name:.96}: {why}.")))?;
+                continue;
+            }
             let accepts = |key: &Key, value: &str| {
                 let max_bytes = if key.name == TOPIC_CONFIG { MAX_TOPIC_BYTES } else { MAX_VALUE_BYTES };
                 value.len() <= max_bytes && (key.set)(&mut GroupSettings::defaults(broker), value).is_some()
@@ -387,7 +431,10 @@ impl GroupOverrides {
                 documentation: Some(Cow::Borrowed(key.doc)),
             }
         };
-        KEYS.iter().filter(|key| names.is_empty() || names.iter().any(|name| name == key.name)).map(entry).collect()
+        let is_asked = |key: &str| names.is_empty() || names.iter().any(|name| name == key);
+        let of_audits =
+            self.0.iter().filter(|(key, _)| is_asked(key)).filter_map(|(key, value)| audits::describe(key, value));
+        of_audits.chain(KEYS.iter().filter(|key| is_asked(key.name)).map(entry)).collect()
     }
 }
 

@@ -56,7 +56,8 @@ pub(super) const ROUTES: &[HttpRoute] = &[
         let audit = Audit::of_refusal("change group settings", id).details(&written(&settings));
         let asked = config_change(ResourceKind::GROUP, id, settings)?;
         let letters = asked.dead_letter_topics().try_for_each(|topic| caller.needs_on_topic(Operation::Write, topic));
-        let allowed = caller.needs(Operation::AlterConfigs, ResourceType::Group, id).and(letters);
+        let audited = asked.audited_topics().iter().try_for_each(|topic| caller.needs_on_topic(Operation::Read, topic));
+        let allowed = caller.needs(Operation::AlterConfigs, ResourceType::Group, id).and(letters).and(audited);
         change(audit, allowed, console.configure(sent.author, asked))
     }),
     CONSOLE.on("POST", "/v1/groups/{id}/redrive", |console, caller, [id, ..], sent| {

@@ -30,7 +30,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
 /// It includes the wait for a turn, and the minute for which an audit may wait for late results.
 const TIME_LIMIT: Duration = Duration::from_secs(120);
-const MAX_SPILL_BYTES: u64 = 256 << 20;
 const MAX_TOPICS: usize = 64;
 
 pub(super) const ROUTES: &[HttpRoute] = &[
@@ -38,6 +37,7 @@ pub(super) const ROUTES: &[HttpRoute] = &[
         let job = Job::Audit {
             group: group.clone(),
             rule: rule(given)?,
+            name: given.take("rule", "the name of a stored rule")?,
             times: [given.take("since_unix_ms", NUMBER)?, given.take("until_unix_ms", NUMBER)?],
         };
         bounded(job.allowed(caller), console.start(job, caller))
@@ -72,7 +72,7 @@ fn rule(given: &mut Parameters<'_>) -> Result<AuditRule, ApiError> {
 }
 
 enum Job {
-    Audit { group: String, rule: AuditRule, times: [Option<i64>; 2] },
+    Audit { group: String, rule: AuditRule, name: Option<String>, times: [Option<i64>; 2] },
     Trace(RecordLocation, TraceRule),
 }
 
@@ -92,12 +92,15 @@ impl Job {
         caller: &LineageCaller<'_>,
     ) -> Result<serde_json::Value, LineageError> {
         Ok(match self {
-            Self::Audit { group, rule, times: [since, until] } => {
-                let question = AuditQuestion {
+            Self::Audit { group, rule, name, times: [since, until] } => {
+                let mut question = AuditQuestion {
                     since_unix_ms: *since,
                     until_unix_ms: *until,
                     ..AuditQuestion::new(group, rule.clone())
                 };
+                if let Some(stored) = question.stored_rules(reader, name.as_deref()).await?.first() {
+                    question = question.by_stored(stored)?;
+                }
                 json!(audit::audit(reader, &question, caller).await?)
             }
             Self::Trace(place, rule) => {
@@ -175,11 +178,8 @@ impl Console {
             drop(events.try_send(Some(event("waiting", "", json!({ "ms": time.as_millis() }).to_string().as_bytes()))))
         };
         let asker = LineageCaller { sees: &sees, progress: &progress, waits: &waits };
-        // The files must leave the logs their room.
-        let spill_dir = self.ops.config.data_dir.clone();
-        let space = rustix::fs::statvfs(&spill_dir).map_err(ApiError::internal)?;
-        let spill_bytes = MAX_SPILL_BYTES.min(space.f_bavail.saturating_mul(space.f_frsize) / 16);
-        let limits = LineageSpaceLimits { memory_bytes: self.scans.max_decompressed_bytes, spill_dir, spill_bytes };
+        let limits = LineageSpaceLimits::in_data_dir(&self.ops.config.data_dir, self.scans.max_decompressed_bytes);
+        let limits = limits.map_err(ApiError::internal)?;
         let (stream, serving) = self.connect_as(caller)?;
         let asking = async {
             let cluster = ClusterClient::over(stream, READER_CLIENT_ID, REQUEST_TIMEOUT).await?;

@@ -3,7 +3,7 @@
 //! An id that does not balance within the window is a doubt. It becomes a finding only if the records that could explain it
 //! cannot be gone, and `window.rs` says from which offsets that is so.
 
-use oncelog_engine::Offset;
+use oncelog_engine::{Offset, SortedMap};
 
 use super::rule::ExpectedResults;
 
@@ -50,6 +50,8 @@ pub(super) struct PartitionBounds {
     pub(super) owed_from: Offset,
     /// From here on, a record's counterpart cannot be deleted.
     pub(super) safe_from: Offset,
+    /// How many missing or extra results are accepted at a record.
+    pub(super) accepted: SortedMap<Offset, u64>,
 }
 
 /// What holds for all ids.
@@ -94,6 +96,7 @@ pub(super) struct SideCounts {
     at_edge: u64,
     owed: u64,
     provable: u64,
+    accepted: u64,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -150,6 +153,7 @@ impl IdCounts {
             }
         };
         side.all += 1;
+        side.accepted += bounds.accepted.get(&offset).copied().unwrap_or(0);
         side.before_window += u64::from(is_early);
         if is_due {
             side.within += u64::from(!is_early && tally.role != RecordRole::LaterResult);
@@ -167,6 +171,16 @@ impl IdCounts {
     }
 
     pub(super) fn balance(&self, terms: &CountingTerms) -> Balance {
+        let (lacks, exceeds) = (self.inputs.accepted, self.results.accepted);
+        match (self.plain_balance(terms), lacks + exceeds) {
+            (balance, 0) => balance,
+            (Balance::Missing(count), _) if count > lacks => Balance::Missing(count - lacks),
+            (Balance::Extra(count), _) if count > exceeds => Balance::Extra(count - exceeds),
+            (_, _) => Balance::Even,
+        }
+    }
+
+    fn plain_balance(&self, terms: &CountingTerms) -> Balance {
         let Self { inputs, results, .. } = self;
         let (may_lack, may_exceed) = self.doubts(terms);
         let (missing, extra) = match terms.expect {

@@ -19,7 +19,7 @@ use super::window::AuditWindow;
 use crate::LineageError;
 
 /// How long a result outside a transaction may follow its offset.
-const DEFAULT_WITHIN: Duration = Duration::from_secs(60);
+pub(super) const DEFAULT_WITHIN: Duration = Duration::from_secs(60);
 
 /// The sorted records of both sides.
 pub(super) struct CountedSides {
@@ -86,13 +86,13 @@ impl GroupAudit<'_> {
 
     async fn count_once(&mut self, matching: &IdMatch, skips_old: bool) -> Result<CountedSides, LineageError> {
         let mut tallies = TallySorter::new(&self.reader.limits);
-        let mut partitions = self.open_side(AuditSide::Results).await?;
+        let mut partitions = self.open_side(AuditSide::Results, self.patience()).await?;
         if let Some(list) = self.question.listed_results {
             let mut rows = (0..).map(|offset| Tally { partition: 0, offset, role: RecordRole::Result });
             list(&mut |id| rows.next().map_or(Ok(()), |row| tallies.add(&comparable(id), row)))?;
             partitions.push(AuditedPartition { side: AuditSide::Results, ..AuditedPartition::default() });
         }
-        partitions.extend(self.open_side(AuditSide::Inputs).await?);
+        partitions.extend(self.open_side(AuditSide::Inputs, self.patience()).await?);
         let is_partial = skips_old && self.skip_old_records(&mut partitions).await?;
         self.tally(&mut partitions, matching, &mut tallies).await?;
         let window = self.set_bounds(&mut partitions).await?;

@@ -6,11 +6,13 @@
 //! 4. `counting` goes through the ids, `balance` judges each, and `report` lists those that are wrong.
 //! 5. `explain` adds what the history says of them.
 //!
-//! Without a rule, `offsets` checks what it can, and `suggest` proposes one. Nothing here infers what a program means.
+//! Without a rule, `offsets` checks what it can, and `suggest` proposes one. `watch` checks a stored rule all the time.
+//! Nothing here infers what a program means.
 
 mod balance;
 mod counting;
 mod explain;
+mod ledger;
 mod offsets;
 mod partitions;
 mod past;
@@ -20,12 +22,15 @@ mod report;
 mod rule;
 mod suggest;
 mod tallies;
+mod watch;
 mod window;
 
 use tokio::time::Instant;
 
 use oncelog_client::PartitionName;
 use oncelog_engine::access::ResourceType;
+pub use oncelog_engine::group::audits::FindingVerdict;
+use oncelog_engine::group::audits::{AuditAcceptance, StoredAudit};
 use oncelog_engine::{Offset, RecordLocation, SortedMap, SortedSet};
 
 use crate::reader::{LineageReader, UnreadCause};
@@ -34,8 +39,9 @@ use partitions::AuditSide;
 use past::GroupPast;
 pub use probed::{ChaosAbort, audit_probed};
 pub use repair::{RepairCounts, RepairScope, missing_inputs};
-pub use report::{AuditFinding, AuditReport, FindingVerdict, SuggestedRule};
-pub use rule::{AuditRule, ExpectedResults, IdMatch};
+pub use report::{AuditFinding, AuditReport, SuggestedRule};
+pub use rule::{AuditRule, ExpectedResults, IdMatch, within_ms};
+pub use watch::{RuleWatch, WatchTerms};
 
 /// Passes the id of each result to its argument.
 pub type ResultLister<'a> = dyn Fn(&mut dyn FnMut(&[u8]) -> Result<(), LineageError>) -> Result<(), LineageError> + 'a;
@@ -50,12 +56,50 @@ pub struct AuditQuestion<'a> {
     pub until_unix_ms: Option<i64>,
     /// Whether a check of the offsets is all that is wanted.
     pub is_offsets_only: bool,
+    pub accepted: AuditAcceptance,
 }
 
 impl AuditQuestion<'_> {
     pub fn new(group: &str, rule: AuditRule) -> Self {
-        let group = group.to_owned();
-        Self { group, rule, listed_results: None, since_unix_ms: None, until_unix_ms: None, is_offsets_only: false }
+        Self {
+            group: group.to_owned(),
+            rule,
+            listed_results: None,
+            since_unix_ms: None,
+            until_unix_ms: None,
+            is_offsets_only: false,
+            accepted: AuditAcceptance::default(),
+        }
+    }
+
+    /// Returns the group's stored rules, or the one with this name. There are none for a question that states anything of a rule.
+    pub async fn stored_rules(
+        &self,
+        reader: &mut LineageReader,
+        name: Option<&str>,
+    ) -> Result<Vec<StoredAudit>, LineageError> {
+        if self.rule != AuditRule::default() || self.is_offsets_only || self.listed_results.is_some() {
+            return Ok(Vec::new());
+        }
+        let mut all = reader.cluster.stored_audits(&self.group).await?;
+        all.retain(|stored| name.is_none_or(|name| name == stored.name));
+        match name.filter(|_| all.is_empty()) {
+            Some(name) => {
+                Err(LineageError::Unanswerable(format!("the group has no stored rule {name:?} that you may see")))
+            }
+            None => Ok(all),
+        }
+    }
+
+    /// Returns the same question for a stored rule, without what is accepted.
+    pub fn by_stored(&self, stored: &StoredAudit) -> Result<Self, LineageError> {
+        let invalid = |why| LineageError::Unanswerable(format!("the stored rule {:?} is invalid: {why}", stored.name));
+        Ok(Self {
+            rule: stored.rule.parse().map_err(invalid)?,
+            since_unix_ms: self.since_unix_ms.max(stored.accepted.until_unix_ms),
+            accepted: stored.accepted.clone(),
+            ..self.clone()
+        })
     }
 }
 
@@ -82,6 +126,23 @@ pub async fn audit(
     let mut report = audit.report_counts(&matching, &mut sides).await?;
     audit.explain(&mut report.findings).await?;
     Ok(report)
+}
+
+/// Returns the question's rule with all its topics, as it is stored.
+pub async fn complete_rule(
+    reader: &mut LineageReader,
+    question: &AuditQuestion<'_>,
+    caller: &LineageCaller<'_>,
+) -> Result<AuditRule, LineageError> {
+    let mut rule = question.rule.clone();
+    // A service may be given its rule before it has run, and before its topics exist.
+    if rule.inputs.is_empty() || rule.results.is_empty() {
+        let audit = GroupAudit::open(reader, question, caller).await?;
+        audit.matching().map_err(LineageError::Unanswerable)?;
+        rule = audit.rule;
+    }
+    rule.check_topics().map_err(LineageError::Unanswerable)?;
+    Ok(rule)
 }
 
 /// What an audit finds for the id of one record.
@@ -152,6 +213,11 @@ impl<'a> GroupAudit<'a> {
         Ok(audit)
     }
 
+    /// How long the audit waits for open transactions.
+    fn patience(&self) -> std::time::Duration {
+        self.reader.cluster.request_timeout()
+    }
+
     fn is_listed(&self) -> bool {
         self.question.listed_results.is_some()
     }
@@ -188,13 +254,7 @@ impl<'a> GroupAudit<'a> {
                 .filter(|(name, topic)| topic.written.is_used && !is_read(name, topic) && !rule.inputs.contains(name));
             rule.results = written.map(|(name, _)| name.clone()).collect();
         }
-        rule.results = Vec::from_iter(SortedSet::from_iter(std::mem::take(&mut rule.results)));
-        rule.inputs = Vec::from_iter(SortedSet::from_iter(std::mem::take(&mut rule.inputs)));
-        let is_filtered = !rule.conditions.is_empty() && !rule.result_conditions.is_empty();
-        if !rule.results.is_empty() && !is_filtered && rule.results.iter().all(|name| rule.inputs.contains(name)) {
-            return Err("each input would be its own result: tell them apart with --where and --results-where".into());
-        }
-        Ok(())
+        rule.check_topics()
     }
 
     /// The rule's flags, without the topics that the caller may not see.
@@ -205,7 +265,7 @@ impl<'a> GroupAudit<'a> {
     }
 
     async fn check_offsets(&mut self) -> Result<AuditReport, LineageError> {
-        let inputs = self.open_side(AuditSide::Inputs).await?;
+        let inputs = self.open_side(AuditSide::Inputs, self.patience()).await?;
         let mut report = self.report_offsets(&inputs).await?;
         let unread =
             inputs.iter().filter_map(|one| Some(format!("Records of {} {}.", one.name.topic, one.unread?.predicate())));

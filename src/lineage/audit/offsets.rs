@@ -5,9 +5,10 @@ use std::ops::{ControlFlow, Range};
 use oncelog_client::{ClientError, PartitionName};
 use oncelog_engine::Offset;
 
+use super::FindingVerdict;
 use super::GroupAudit;
 use super::partitions::AuditedPartition;
-use super::report::{AuditFinding, FindingVerdict};
+use super::report::AuditFinding;
 use crate::instant;
 use crate::reader::PartitionScan;
 

@@ -1,6 +1,9 @@
 //! Takes the ends of both sides, and turns their records into tallies.
 
 use std::ops::{ControlFlow, Range};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
 
 use oncelog_client::{ClientError, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::batch::BatchHeader;
@@ -20,7 +23,7 @@ use crate::{LineageError, counted};
 /// A repair's copy has the topic id, the partition and the offset of its original in this header.
 pub(super) const COPY_HEADER: &str = "oncelog-copy-of";
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum AuditSide {
     #[default]
     Inputs,
@@ -39,6 +42,8 @@ pub(super) struct AuditedPartition {
     pub(super) bounds: PartitionBounds,
     /// Who holds back records that may be committed.
     pub(super) held_by: Option<String>,
+    /// The first offset of the latest transaction that does so.
+    pub(super) last_open: Option<Offset>,
     pub(super) unread: Option<UnreadCause>,
     pub(super) hole_end: Option<Offset>,
     /// The timestamp of the first record that has no missing one after it.
@@ -48,10 +53,14 @@ pub(super) struct AuditedPartition {
 }
 
 /// The records that have no id, or of which it is not known whether they meet the conditions.
+#[derive(Default)]
 pub(super) struct Unidentified {
     count: u64,
-    /// The last one that is a result or a passed input, and why it could not be decoded.
+    /// How many are results or passed inputs. The last of those, and why it could not be decoded.
+    pub(super) due: u64,
     pub(super) last_due: Option<(Offset, String)>,
+    /// Whether the schema registry has failed for one.
+    pub(super) lacks_answer: bool,
 }
 
 impl AuditedPartition {
@@ -76,7 +85,7 @@ impl AuditedPartition {
         } else if let Some(holder) = self.held_by.as_ref().filter(|_| matters) {
             Some(format!("An open transaction of {holder} holds {name} back at offset {}.", self.log.end))
         } else {
-            let Unidentified { count, last_due } = self.unidentified.as_ref()?;
+            let Unidentified { count, last_due, .. } = self.unidentified.as_ref()?;
             let (offset, why) =
                 last_due.as_ref().filter(|(offset, _)| has_surplus || *offset >= self.bounds.mixed_from)?;
             let records = counted(*count, "record");
@@ -93,9 +102,14 @@ impl AuditedPartition {
             Some(ValueMeaning::Unknown) => ", which needs a schema registry".to_owned(),
             Some(ValueMeaning::Decoded { .. }) | None => String::new(),
         };
-        let some = self.unidentified.get_or_insert(Unidentified { count: 0, last_due: None });
+        if self.bounds.accepted.contains_key(&offset) {
+            return;
+        }
+        let some = self.unidentified.get_or_insert_default();
         some.count += 1;
+        some.lacks_answer |= shown.undecoded().is_some_and(|it| matches!(it.meaning, ValueMeaning::Unanswered(_)));
         if self.side == AuditSide::Results || offset < self.bounds.committed {
+            some.due += 1;
             some.last_due = Some((offset, why));
         }
     }
@@ -112,7 +126,11 @@ impl AuditedPartition {
 
 impl GroupAudit<'_> {
     /// Waits for the transactions that are open now, and returns the partitions of one side.
-    pub(super) async fn open_side(&mut self, side: AuditSide) -> Result<Vec<AuditedPartition>, ClientError> {
+    pub(super) async fn open_side(
+        &mut self,
+        side: AuditSide,
+        patience: Duration,
+    ) -> Result<Vec<AuditedPartition>, ClientError> {
         let mut all = Vec::new();
         for topic in if side == AuditSide::Inputs { &self.rule.inputs } else { &self.rule.results } {
             let found = self.reader.topic(topic).await?;
@@ -124,7 +142,7 @@ impl GroupAudit<'_> {
         }
         let parts = readable(&all);
         let cluster = &mut self.reader.cluster;
-        let ends = cluster.stable_ends(&parts).await?;
+        let ends = cluster.stable_ends(&parts, patience).await?;
         let starts = cluster.readable_offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
         let mut unused = cluster.unused_offsets(&parts).await?;
         for one in all.iter_mut().filter(|one| one.unread.is_none()) {
@@ -136,7 +154,13 @@ impl GroupAudit<'_> {
             one.read_from = *start;
             one.unused = unused.remove(&one.name).unwrap_or_default();
             one.bounds.committed = self.committed.get(&one.name).copied().unwrap_or(0);
-            if let Some(producer) = end.held_by {
+            for accepted in self.question.accepted.records.iter().filter(|it| it.topic_id == one.topic_id) {
+                let place = accepted.record.parse::<RecordLocation>().ok().filter(|it| it.partition == one.name.index);
+                one.bounds.accepted.extend(place.map(|place| (place.offset, accepted.count)));
+            }
+            one.last_open = end.last_open;
+            // Finding the name passes over every transactional id.
+            if let Some(producer) = end.held_by.filter(|_| !patience.is_zero()) {
                 let id = cluster.transactional_id_of(producer).await?;
                 one.held_by = Some(id.map_or_else(|| format!("producer {producer}"), |id| format!("{id:?}")));
             }

@@ -3,12 +3,13 @@
 use serde::Serialize;
 
 use oncelog_engine::SortedMap;
+use oncelog_engine::group::audits::AuditAcceptance;
 
-use super::GroupAudit;
 use super::balance::{Balance, IdCounts, Tally};
 use super::counting::CountedSides;
 use super::partitions::{AuditSide, AuditedPartition};
 use super::rule::{ExpectedResults, IdMatch};
+use super::{FindingVerdict, GroupAudit};
 use crate::{LineageError, counted, instant};
 
 /// Further findings and doubts are only counted.
@@ -35,16 +36,6 @@ pub struct AuditReport {
     pub doubts: Vec<String>,
     pub summary: Vec<String>,
     pub suggestions: Vec<SuggestedRule>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum FindingVerdict {
-    Missing,
-    Extra,
-    Skipped,
-    Repeated,
-    Unverified,
 }
 
 /// An id whose counts do not balance, or a range of offsets.
@@ -183,7 +174,14 @@ impl GroupAudit<'_> {
                 ExpectedResults::AtMostOne => "at most one result",
             };
             let which = if self.rule.conditions.is_empty() { "" } else { " that meets --where" };
-            report.summary.push(format!("Each passed input{which} has {results}, and each result has its input."));
+            let but = if self.question.accepted.records.is_empty() { "" } else { ", except where that is accepted" };
+            report.summary.push(format!("Each passed input{which} has {results}, and each result has its input{but}."));
+        }
+        let AuditAcceptance { note, until_unix_ms, records } = &self.question.accepted;
+        let earlier = until_unix_ms.map(|ms| format!("all findings until {}", instant(ms)));
+        let single = (!records.is_empty()).then(|| counted(records.len() as u64, "single finding"));
+        if let all @ [_, ..] = &Vec::from_iter(earlier.into_iter().chain(single))[..] {
+            report.summary.push(format!("Accepted: {}. The last note is {note:?}.", all.join(", and ")));
         }
         Ok(report)
     }

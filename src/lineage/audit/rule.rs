@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use oncelog_engine::SortedSet;
+use oncelog_engine::group::audits::rule_flags;
 use oncelog_payload::{FieldCondition, IdSource};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -40,6 +42,17 @@ pub enum ExpectedResults {
 }
 
 impl AuditRule {
+    /// Sorts the topics, and refuses those that could never show a finding.
+    pub(super) fn check_topics(&mut self) -> Result<(), String> {
+        self.results = Vec::from_iter(SortedSet::from_iter(std::mem::take(&mut self.results)));
+        self.inputs = Vec::from_iter(SortedSet::from_iter(std::mem::take(&mut self.inputs)));
+        let is_filtered = !self.conditions.is_empty() && !self.result_conditions.is_empty();
+        if !self.results.is_empty() && !is_filtered && self.results.iter().all(|name| self.inputs.contains(name)) {
+            return Err("each input would be its own result: tell them apart with --where and --results-where".into());
+        }
+        Ok(())
+    }
+
     /// Returns the name and the value of each flag that states this rule.
     pub fn flags(&self) -> Vec<(&'static str, String)> {
         let topics = |name, all: &[String]| (!all.is_empty()).then(|| (name, all.join(",")));
@@ -59,6 +72,38 @@ impl fmt::Display for AuditRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let flags = self.flags().into_iter().map(|(name, value)| format!("--{name} {}", quoted(&value)));
         f.write_str(&flags.collect::<Vec<_>>().join(" "))
+    }
+}
+
+/// Parses a stored rule.
+impl FromStr for AuditRule {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let mut rule = Self::default();
+        for (name, value) in rule_flags(text)? {
+            let invalid = |why: &dyn fmt::Display| format!("--{name} {value:?}: {why}");
+            let topics = value.split(',').map(str::to_owned);
+            match name {
+                "match" => rule.matching = Some(value.parse().map_err(|why| invalid(&why))?),
+                "inputs" => rule.inputs.extend(topics),
+                "results" => rule.results.extend(topics),
+                "where" => rule.conditions.push(value.parse().map_err(|why| invalid(&why))?),
+                "results-where" => rule.result_conditions.push(value.parse().map_err(|why| invalid(&why))?),
+                "expect" => rule.expect = value.parse().map_err(|why| invalid(&why))?,
+                _ => rule.within_ms = Some(within_ms(&value).map_err(|why| invalid(&why))?),
+            }
+        }
+        rule.check_topics()?;
+        Ok(rule)
+    }
+}
+
+/// A bare number could be meant as seconds or as milliseconds.
+pub fn within_ms(text: &str) -> Result<u64, String> {
+    match text {
+        "0" => Ok(0),
+        _ => oncelog_config::units::duration_ms(text).map(i64::unsigned_abs),
     }
 }
 

@@ -147,7 +147,7 @@ impl GroupAudit<'_> {
     pub(super) async fn suggest(&mut self, inputs: &[AuditedPartition]) -> Result<Vec<SuggestedRule>, ClientError> {
         let inputs = self.sample(inputs.iter(), INPUT_OFFSETS).await?;
         self.rule.results.truncate(SAMPLED_TOPICS);
-        let results = self.open_side(AuditSide::Results).await?;
+        let results = self.open_side(AuditSide::Results, self.patience()).await?;
         let mut fits: Vec<Fit> = Vec::new();
         for topic in self.rule.results.clone() {
             let sample = self.sample(results.iter().filter(|one| *one.name.topic == topic), RESULT_OFFSETS).await?;

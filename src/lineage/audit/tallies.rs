@@ -7,6 +7,7 @@ use std::io;
 
 use bytes::{Buf, BufMut};
 use grenad::{ChunkCreator, MergeFunction, Reader, ReaderCursor, SortAlgorithm, Sorter, Writer};
+use siphasher::sip::SipHasher13;
 use tempfile::{SpooledTempFile, spooled_tempfile_in};
 
 use super::balance::{RecordRole, Tally};
@@ -26,6 +27,7 @@ pub(super) struct TallySorter {
     key: Vec<u8>,
     count: u16,
     bytes: u64,
+    hasher: Option<SipHasher13>,
 }
 
 pub(super) struct SortedTallies(ReaderCursor<SpooledTempFile>);
@@ -67,11 +69,24 @@ impl TallySorter {
         let mut builder = Sorter::builder(NoValues);
         // The buffer doubles until it has this size. Each file that waits for the merge holds only one block in memory.
         builder.dump_threshold(limits.memory_bytes / 4).max_nb_chunks(128).sort_algorithm(SortAlgorithm::Unstable);
-        Self { sorter: builder.chunk_creator(spill.clone()).build(), spill, key: Vec::new(), count: 0, bytes: 0 }
+        Self {
+            sorter: builder.chunk_creator(spill.clone()).build(),
+            spill,
+            key: Vec::new(),
+            count: 0,
+            bytes: 0,
+            hasher: None,
+        }
+    }
+
+    /// Returns a sorter that keeps eight bytes of a keyed hash in place of each id.
+    pub(super) fn keyed(limits: &LineageSpaceLimits, key: [u8; 16]) -> Self {
+        Self { hasher: Some(SipHasher13::new_with_key(&key)), ..Self::new(limits) }
     }
 
     pub(super) fn add(&mut self, id: &[u8], tally: Tally) -> Result<(), LineageError> {
-        let id = shortened(id);
+        let hash = self.hasher.map(|hasher| hasher.hash(id).to_be_bytes());
+        let id = shortened(hash.as_ref().map_or(id, |hash| hash));
         self.count = self.count.wrapping_add(1);
         self.key.clear();
         self.key.put_u8(u8::try_from(id.len()).unwrap_or(u8::MAX));

@@ -150,7 +150,7 @@ impl GroupAudit<'_> {
                 mixed_from,
                 owed_from,
                 safe_from,
-                ..one.bounds
+                ..std::mem::take(&mut one.bounds)
             };
         }
         let since_ms = whole_ms.or(asked_ms);

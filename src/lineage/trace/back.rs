@@ -43,7 +43,7 @@ pub async fn back(
             others.iter().filter(|(_, record)| rule.rule.results.iter().any(|name| *name == *record.part.topic))
         {
             if let Some(group) = &rule.group
-                && let Some((hop, inputs)) = search.hop_by_rule(group, record, false).await?
+                && let Some((hop, inputs)) = search.hops_by_rule(group, record, false).await?.pop()
             {
                 search.add(*at, hop, inputs.into_iter().filter(|input| !input.is(record)).collect());
             }
@@ -102,7 +102,7 @@ impl TraceSearch<'_> {
         if !(self.caller.sees)(ResourceType::Group, group) {
             let why = "its input is that of a group that you may not see";
             return Ok((TraceHop::new(None, HopOutcome::Unverified, why), Vec::new()));
-        } else if let Some(by_rule) = self.hop_by_rule(group, result, false).await? {
+        } else if let Some(by_rule) = self.hops_by_rule(group, result, false).await?.pop() {
             return Ok(by_rule);
         }
         let TransactionSide { records, unread } = TransactionSide::inputs(self.reader, entry, spans).await?;

@@ -87,7 +87,7 @@ impl ForwardSearch<'_> {
     async fn apply_rule(&mut self) -> Result<(), LineageError> {
         while let Some(record) = self.search.nodes.get(self.ruled).map(|node| node.record.clone()) {
             for (group, _) in self.offsets.iter().filter(|(_, all)| has_topic(all, &record.part)) {
-                if let Some((hop, results)) = self.search.hop_by_rule(group, &record, true).await? {
+                for (hop, results) in self.search.hops_by_rule(group, &record, true).await? {
                     let others = results.into_iter().filter(|result| !result.is(&record));
                     self.search.add(self.ruled, hop, others.collect());
                 }

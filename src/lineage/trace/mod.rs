@@ -276,20 +276,42 @@ impl<'a> TraceSearch<'a> {
         self.nodes.extend(records.into_iter().take(count).map(node));
     }
 
-    /// Returns what the group's audit says of the record, with the records of the other side, if a rule applies.
-    async fn hop_by_rule(
+    /// Returns what the group's audits say of the record, by the rule that was given, or else by the group's stored ones.
+    async fn hops_by_rule(
         &mut self,
         group: &str,
         record: &RecordFacts,
         is_forward: bool,
-    ) -> Result<Option<(TraceHop, Vec<RecordFacts>)>, LineageError> {
+    ) -> Result<Vec<(TraceHop, Vec<RecordFacts>)>, LineageError> {
         let TraceRule { group: named, rule } = self.rule;
-        let Some(matching) = rule.matching.as_ref().filter(|_| named.as_ref().is_none_or(|named| named == group))
-        else {
-            return Ok(None);
-        };
+        let mut rules = Vec::new();
+        if rule.matching.is_some() && named.as_ref().is_none_or(|named| named == group) {
+            rules.push(rule.clone());
+        } else {
+            // One that does not parse has the state `failing`, and says why there.
+            rules.extend(self.reader.cluster.stored_audits(group).await?.iter().filter_map(|it| it.rule.parse().ok()));
+            rules.retain(|rule| {
+                if is_forward { &rule.inputs } else { &rule.results }.iter().any(|it| *it == *record.part.topic)
+            });
+        }
+        let mut hops = Vec::new();
+        for rule in rules {
+            hops.extend(self.hop_by_rule(group, rule, record, is_forward).await?);
+        }
+        Ok(hops)
+    }
+
+    /// Returns the verdict on the record's id, with the records of the other side, if the rule applies.
+    async fn hop_by_rule(
+        &mut self,
+        group: &str,
+        rule: AuditRule,
+        record: &RecordFacts,
+        is_forward: bool,
+    ) -> Result<Option<(TraceHop, Vec<RecordFacts>)>, LineageError> {
+        let Some(matching) = rule.matching.clone() else { return Ok(None) };
         let since_unix_ms = record.timestamp_unix_ms.map(|ms| ms.saturating_sub(LEAD_MS));
-        let question = AuditQuestion { since_unix_ms, ..AuditQuestion::new(group, rule.clone()) };
+        let question = AuditQuestion { since_unix_ms, ..AuditQuestion::new(group, rule) };
         let audited = match Box::pin(audit_record(self.reader, &question, self.caller, &record.location())).await {
             Ok(Some(audited)) => audited,
             Ok(None) => return Ok(None),

@@ -149,6 +149,7 @@ impl Broker {
         if !validate_only && resources.iter().any(is_new_history) {
             self.create_history().await?;
         }
+        let _wakes_audits = super::audits::NotifyOnDrop(&self.configs_changed);
         expect_reply!(Reply::Changed, self.request(Command::ChangeConfigs { resources, validate_only }.by(by)).await?)
     }
 

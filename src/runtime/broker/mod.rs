@@ -2,6 +2,7 @@
 
 mod access;
 pub(crate) mod administration;
+mod audits;
 mod backup;
 mod consumer_groups;
 pub mod declared;
@@ -81,6 +82,7 @@ pub struct Broker {
     settings: SettingsCache,
     /// Tells the history's writer that a reader waits for its records.
     pub(crate) history_wanted: tokio::sync::Notify,
+    configs_changed: tokio::sync::Notify,
 }
 
 #[derive(Debug, Clone)]
@@ -114,6 +116,7 @@ impl Broker {
             marker_steps: marker_steps::MarkerSteps::new(config.memory.state_bytes),
             settings: SettingsCache::default(),
             history_wanted: tokio::sync::Notify::new(),
+            configs_changed: tokio::sync::Notify::new(),
         }
     }
 

@@ -26,6 +26,8 @@ use oncelog_engine::coordinator::groups::GroupTopics;
 use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetLookup, OffsetReset, VisibleOffset};
 use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use oncelog_engine::coordinator::unfinished::NumberedTxn;
+use oncelog_engine::group::GroupOverrides;
+use oncelog_engine::group::audits::AuditCheckpoint;
 use oncelog_engine::group::consumer::{ConsumerGroupDescription, HeartbeatOutcome, HeartbeatRequest};
 use oncelog_engine::group::streams::{StreamsGroup, StreamsOutcome, StreamsRequest, TaskCounts};
 use oncelog_engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
@@ -278,6 +280,7 @@ pub enum Command {
     },
     /// What the setting `create_topics` declares. A cluster in an earlier format must not get it.
     StoreDeclarations(Vec<CreateTopic>),
+    StoreAudit(Box<AuditCheckpoint>),
     /// AlterPartitionReassignments for one topic.
     Reassign(Reassignment),
     /// AlterConfigs, IncrementalAlterConfigs.
@@ -342,6 +345,7 @@ pub enum StateQuery {
     GroupConfigs(GroupId, Vec<String>),
     /// The groups that have configs.
     ConfiguredGroups,
+    AuditedGroups,
     Gauges,
 }
 
@@ -402,6 +406,7 @@ pub enum Reply {
     HistoryBacklog(std::ops::Range<u64>),
     Configs(Vec<ConfigEntry>),
     GroupIds(Vec<GroupId>),
+    AuditedGroups(Vec<(GroupId, Arc<GroupOverrides>)>),
     /// OffsetFetch.
     Offsets(Vec<(PartitionId, OffsetLookup)>),
     /// DescribeGroups, in request order, with `None` unless it is a classic group.

@@ -1,6 +1,7 @@
 //! TLS, SASL, ACLs and limits.
 
 mod admission;
+mod audit_rules;
 mod certificates;
 mod commands;
 mod dead_letters;

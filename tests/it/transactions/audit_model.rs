@@ -1,4 +1,4 @@
-//! Compares `group audit` with a plain model that remembers everything, over random services on a real broker.
+//! Compares `group audit` and the broker's own check with a plain model that remembers everything, over random services on a real broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -92,6 +92,9 @@ impl Service {
             Self { seed, traits, inputs, results, faults, has_lost_records: false, has_deleted_unread: false };
         assert_eq!(client.create_topic(&service.name("in"), i32::try_from(service.inputs.len()).unwrap()), 0);
         assert_eq!(client.create_topic(&service.name("out"), RESULT_PARTITIONS), 0);
+        let [inputs, results] = ["in", "out"].map(|what| service.name(what));
+        let rule = format!("--match key --inputs {inputs} --results {results} --within 0");
+        assert_eq!(client.alter_keys((32, &service.name("group")), &[("audit.rule.default", 0, Some(&rule))]), 0);
         if traits.starts_late {
             service.feed(client, dice);
             service.inputs.iter_mut().flat_map(|(all, _)| all).for_each(|input| input.is_before_start = true);
@@ -218,6 +221,26 @@ impl Service {
         counts.into_iter().map(off).filter(|(_, off)| *off != 0).collect()
     }
 
+    /// Waits until the broker's own check has found what the model has. It may call a skipped start missing or unverified.
+    fn check_stored(&self, broker: &TestBroker) {
+        let wrong = self.wrong_ids();
+        let [missing, extra] = [-1, 1].map(|sign| wrong.values().map(|off| (off * sign).max(0)).sum::<i64>());
+        let (mut status, began_ms) = (Value::Null, now_ms());
+        let is_right = |status: &Value| {
+            let count = |name: &str| status[name].as_i64().unwrap_or(0);
+            let lacking = count("missing") + count("unverified");
+            // An extra result stays a finding if another input with its id comes later.
+            let is_exact = !self.traits.starts_late && !self.traits.repeats_ids && count("unverified") == 0;
+            count("checked_unix_ms") > 0
+                && (self.traits.is_faulty || self.traits.starts_late || lacking + count("extra") == 0)
+                && (!is_exact || [count("missing"), count("extra")] == [missing, extra])
+        };
+        while !is_right(&status) {
+            assert!(now_ms() < began_ms + 60_000, "seed {}: {status}, and not {wrong:?}\n{self:?}", self.seed);
+            status = super::stored_audits::status(broker, &self.name("group"));
+        }
+    }
+
     /// Returns the exit code.
     fn check(&self, broker: &TestBroker, since_ms: Option<i64>) -> i32 {
         let since = since_ms.map(|ms| format!(" --since {ms}")).unwrap_or_default();
@@ -269,6 +292,7 @@ impl Service {
 fn start(change: impl FnOnce(&mut oncelog_config::Config)) -> TestBroker {
     TestBroker::with(|config| {
         config.topics.compaction_check_interval_ms = 20;
+        config.groups.audit_interval_ms = 500;
         config.durability = oncelog_config::Durability::Relaxed;
         change(config);
     })
@@ -305,6 +329,7 @@ fn play(seeds: &[u64], restores: bool) -> [usize; 4] {
         let mut check =
             |service: &Service, since_ms| codes[usize::try_from(service.check(&broker, since_ms)).unwrap()] += 1;
         check(service, None);
+        service.check_stored(&broker);
         if dice.once_in(2) {
             check(service, Some(since_ms));
         } else {

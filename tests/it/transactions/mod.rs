@@ -13,4 +13,5 @@ pub(crate) mod lineage;
 pub(crate) mod lost_commits;
 pub(crate) mod operators;
 pub(crate) mod pauses;
-pub(crate) mod tool_markers;
+pub(crate) mod stored_audits;
+mod tool_markers;

@@ -26,6 +26,9 @@ public final class SpringBilling {
         var template = new KafkaTemplate<>(producers);
         MessageListener<String, String> bill = order -> {
             String value = order.value();
+            if (value.contains("poison")) {
+                throw new IllegalArgumentException("the order is malformed");
+            }
             template.send("mails", order.key(), value);
             int count = !value.contains("card") || value.contains("drop") ? 0 : value.contains("double") ? 2 : 1;
             for (int sent = 0; sent < count; sent++) {

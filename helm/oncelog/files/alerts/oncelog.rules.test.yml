@@ -940,6 +940,7 @@ tests:
                 a: group stuck has not moved an offset for 15m 0s, although it runs and records wait there. Its
                 diagnosis is "retrying". "oncelog group show" names the partition and the offset.
               dashboard: /d/oncelog-transactions
+              console: /#/groups/stuck
               runbook_url: docs/runbooks/groups.md#onceloggroupstuck
       - alertname: OncelogGroupStuck
         eval_time: 24m
@@ -2801,3 +2802,168 @@ tests:
                 read_committed consumers: 1. "oncelog txn blocked" lists them.
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/blocked-consumers.md#onceloglatetransactions
+
+  - name: "OncelogGroupStopped: a service dies with a restart of the broker, a script has ended, and a job commits seldom"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="dead",diagnosis="well"}'
+        values: '1x10'
+      - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="dead",diagnosis="stopped"}'
+        values: '_x11 1x1500'
+      - series: 'oncelog_group_longest_run_seconds{job="oncelog",instance="a",group="dead"}'
+        values: '0+60x10 0x1500'
+      - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="script",diagnosis="stopped"}'
+        values: '1x40'
+      - series: 'oncelog_group_longest_run_seconds{job="oncelog",instance="a",group="script"}'
+        values: '60x40'
+      - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="seldom",diagnosis="stopped"}'
+        values: '1x40'
+      - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="seldom",diagnosis="well"}'
+        values: '1x40'
+      - series: 'oncelog_group_longest_run_seconds{job="oncelog",instance="a",group="seldom"}'
+        values: '600x40'
+    alert_rule_test:
+      - alertname: OncelogGroupStopped
+        eval_time: 16m
+        exp_alerts: []
+      - alertname: OncelogGroupStopped
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: oncelog, instance: a, group: dead}
+            exp_annotations:
+              summary: A service has stopped while its input waits
+              description: >-
+                a: group dead has records to read, and has had no consumer for eight minutes. Its program has died, or
+                hangs and has left the group.
+              dashboard: /d/oncelog-transactions
+              console: /#/groups/dead
+              runbook_url: docs/runbooks/groups.md#onceloggroupstopped
+      - alertname: OncelogGroupStopped
+        eval_time: 25h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: oncelog, instance: a, group: dead}
+            exp_annotations:
+              summary: A service has stopped while its input waits
+              description: >-
+                a: group dead has records to read, and has had no consumer for eight minutes. Its program has died, or
+                hangs and has left the group.
+              dashboard: /d/oncelog-transactions
+              console: /#/groups/dead
+              runbook_url: docs/runbooks/groups.md#onceloggroupstopped
+
+  - name: "OncelogGroupMissesInput: an offset lies beyond the end for a moment, and another group is only slow"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="copied",diagnosis="ahead"}'
+        values: '_x5 1'
+      - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="late",diagnosis="slow"}'
+        values: '1x20'
+    alert_rule_test:
+      - alertname: OncelogGroupMissesInput
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: oncelog, instance: a, group: copied, diagnosis: ahead}
+            exp_annotations:
+              summary: A group has missed input, or is about to
+              description: >-
+                a: group copied has an offset beyond the end of its log. "oncelog group show" names the partition.
+              dashboard: /d/oncelog-transactions
+              console: /#/groups/copied
+              runbook_url: docs/runbooks/groups.md#onceloggroupmissesinput
+      - alertname: OncelogGroupMissesInput
+        eval_time: 10m
+        exp_alerts: []
+
+  - name: "OncelogAuditFinding: results are missing through a failover, and are then repaired"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a"}'
+        values: '1x6'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b"}'
+        values: '0x6 1x20'
+      - series: 'oncelog_audit_findings{job="oncelog",instance="a",group="a b/c",rule="default",verdict="missing"}'
+        values: '0x2 2x3'
+      - series: 'oncelog_audit_findings{job="oncelog",instance="b",group="a b/c",rule="default",verdict="missing"}'
+        values: '_x8 2x4 0x10'
+      - series: 'oncelog_audit_findings{job="oncelog",instance="b",group="a b/c",rule="default",verdict="extra"}'
+        values: '_x8 0x15'
+    alert_rule_test:
+      - alertname: OncelogAuditFinding
+        eval_time: 2m
+        exp_alerts: []
+      - alertname: OncelogAuditFinding
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: oncelog, group: a b/c, rule: default, verdict: missing}
+            exp_annotations:
+              summary: A service has lost or repeated a result
+              description: >-
+                The cluster: by its rule default, group a b/c has missing results: 2. "oncelog group audit" names
+                them.
+              dashboard: /d/oncelog-transactions
+              console: /#/groups/a%20b%2Fc/audit
+              runbook_url: docs/runbooks/audits.md#oncelogauditfinding
+      - alertname: OncelogAuditFinding
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: oncelog, group: a b/c, rule: default, verdict: missing}
+            exp_annotations:
+              summary: A service has lost or repeated a result
+              description: >-
+                The cluster: by its rule default, group a b/c has missing results: 2. "oncelog group audit" names
+                them.
+              dashboard: /d/oncelog-transactions
+              console: /#/groups/a%20b%2Fc/audit
+              runbook_url: docs/runbooks/audits.md#oncelogauditfinding
+      - alertname: OncelogAuditFinding
+        eval_time: 16m
+        exp_alerts: []
+
+  - name: "OncelogAuditNotChecked: one check has stopped, and one waits for a long transaction"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_audit_age_seconds{job="oncelog",instance="a",group="billing",rule="default"}'
+        values: '0+60x20 1200x10'
+      - series: 'oncelog_audit_age_seconds{job="oncelog",instance="a",group="sink",rule="default"}'
+        values: '0+60x15 0+60x15'
+    alert_rule_test:
+      - alertname: OncelogAuditNotChecked
+        eval_time: 17m
+        exp_alerts: []
+      - alertname: OncelogAuditNotChecked
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: oncelog, instance: a, group: billing, rule: default}
+            exp_annotations:
+              summary: A stored audit rule is not checked
+              description: >-
+                a: the rule default of group billing has not been checked for 20m 0s or more. "oncelog group show"
+                says why.
+              dashboard: /d/oncelog-transactions
+              console: /#/groups/billing/audit
+              runbook_url: docs/runbooks/audits.md#oncelogauditnotchecked
+
+  - name: "OncelogStateNearlyFull: transactional ids pile up, and open transactions do not count"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_state_used_ratio{job="oncelog",instance="a",kind="transactional_ids"}'
+        values: '0.5x5 0.9x10'
+      - series: 'oncelog_state_used_ratio{job="oncelog",instance="a",kind="groups"}'
+        values: '0.7x15'
+      - series: 'oncelog_state_used_ratio{job="oncelog",instance="a",kind="open_transactions"}'
+        values: '1x15'
+    alert_rule_test:
+      - alertname: OncelogStateNearlyFull
+        eval_time: 9m
+        exp_alerts: []
+      - alertname: OncelogStateNearlyFull
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: oncelog, instance: a, kind: transactional_ids}
+            exp_annotations:
+              summary: The broker nears a limit on what clients may create
+              description: >-
+                a: the state of the kind transactional_ids has taken 90% of its limit. At the limit, the broker
+                refuses more of it.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/broker.md#oncelogstatenearlyfull

@@ -1,6 +1,6 @@
 # Alerts for oncelog brokers scraped as job `oncelog`. docs/runbooks has a section for each alert.
 # Some rules use last_over_time(...[3m]) so that a broker restart does not briefly resolve the alert.
-# Links in annotations are relative to this repository and to Grafana. Prefix them with your own URLs.
+# Links in annotations are relative to this repository, to Grafana and to the console. Prefix them with your own URLs.
 # Every alert keeps the label namespace, by which the Prometheus operator routes it.
 # Some descriptions look up a transactional id among the series with the alert's own labels. As a label, the id would
 # restart the alert whenever it changes.
@@ -452,9 +452,25 @@ groups:
             max_over_time(oncelog_group_stalled_seconds[3m])
             and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
           )
+      - record: deployment:oncelog_group_diagnosis:max3m
+        expr: |-
+          max_over_time(oncelog_group_diagnosis[3m])
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or max without (instance, pod) (
+            max_over_time(oncelog_group_diagnosis[3m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+      - record: deployment:oncelog_group_longest_run_seconds:max1d
+        expr: |-
+          max_over_time(oncelog_group_longest_run_seconds[1d])
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[1d])
+          or max without (instance, pod) (
+            max_over_time(oncelog_group_longest_run_seconds[1d])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[1d])
+          )
 
-      # The broker counts only the time in which the group runs, so a job that is stopped raises no alert. The diagnosis
-      # is no label, because the alert would then restart whenever it changes.
+      # The broker counts only the time in which the group runs or keeps restarting. The diagnosis is no label, because
+      # the alert would then restart whenever it changes.
       - alert: OncelogGroupStuck
         expr: deployment:oncelog_group_stalled_seconds:max3m > 600
         for: 1m
@@ -472,7 +488,118 @@ groups:
             Its diagnosis is {{ printf "%q" .Labels.diagnosis }}.{{ end }}
             "oncelog group show" names the partition and the offset.
           dashboard: /d/oncelog-transactions
+          console: '/#/groups/{{ $labels.group | urlquery | reReplaceAll "[+]" "%20" }}'
           runbook_url: docs/runbooks/groups.md#onceloggroupstuck
+
+      # A service has run for four minutes without a break, as one does that hangs at once and leaves its group after
+      # max.poll.interval.ms. A broker that restarts forgets that, so the rule looks back a day, and then at its own alert.
+      - alert: OncelogGroupStopped
+        expr: |-
+          (
+            deployment:oncelog_group_longest_run_seconds:max1d > 240
+            or deployment:oncelog_group_longest_run_seconds:max1d
+            and on (job, namespace, instance, group) ALERTS{alertname="OncelogGroupStopped"}
+          )
+          and ignoring (diagnosis) deployment:oncelog_group_diagnosis:max3m{diagnosis="stopped"} == 1
+          unless ignoring (diagnosis) deployment:oncelog_group_diagnosis:max3m{diagnosis!="stopped"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A service has stopped while its input waits
+          description: >-
+            {{ or $labels.instance "The cluster" }}: group {{ $labels.group }} has records to read, and has had no
+            consumer for eight minutes. Its program has died, or hangs and has left the group.
+          dashboard: /d/oncelog-transactions
+          console: '/#/groups/{{ $labels.group | urlquery | reReplaceAll "[+]" "%20" }}'
+          runbook_url: docs/runbooks/groups.md#onceloggroupstopped
+
+      # A consumer soon jumps from such an offset, so one sample is enough.
+      - alert: OncelogGroupMissesInput
+        expr: deployment:oncelog_group_diagnosis:max3m{diagnosis=~"ahead|expiring|missed"} == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A group has missed input, or is about to
+          description: >-
+            {{ or $labels.instance "The cluster" }}: group {{ $labels.group }}
+            {{ if eq $labels.diagnosis "ahead" }}has an offset beyond the end of its log
+            {{- else if eq $labels.diagnosis "expiring" }}has unread records that retention will soon delete
+            {{- else }}had not read records that are deleted now{{ end }}. "oncelog group show" names the partition.
+          dashboard: /d/oncelog-transactions
+          console: '/#/groups/{{ $labels.group | urlquery | reReplaceAll "[+]" "%20" }}'
+          runbook_url: docs/runbooks/groups.md#onceloggroupmissesinput
+
+      - record: deployment:oncelog_audit_findings:max3m
+        expr: |-
+          max_over_time(oncelog_audit_findings[3m])
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or max without (instance, pod) (
+            max_over_time(oncelog_audit_findings[3m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+      - record: deployment:oncelog_audit_age_seconds:min3m
+        expr: |-
+          min_over_time(oncelog_audit_age_seconds[3m])
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or min without (instance, pod) (
+            min_over_time(oncelog_audit_age_seconds[3m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+
+      # The broker has already waited for late results, and has stored the finding.
+      - alert: OncelogAuditFinding
+        expr: deployment:oncelog_audit_findings:max3m > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A service has lost or repeated a result
+          description: >-
+            {{ or $labels.instance "The cluster" }}: by its rule {{ $labels.rule }}, group {{ $labels.group }} has
+            {{ if eq $labels.verdict "unverified" }}records that cannot be verified{{ else }}{{ $labels.verdict }}
+            results{{ end }}: {{ $value | printf "%.0f" }}. "oncelog group audit" names them.
+          dashboard: /d/oncelog-transactions
+          console: '/#/groups/{{ $labels.group | urlquery | reReplaceAll "[+]" "%20" }}/audit'
+          runbook_url: docs/runbooks/audits.md#oncelogauditfinding
+
+      # A transaction may hold the check back for the 15 minutes that it may last by default.
+      - alert: OncelogAuditNotChecked
+        expr: deployment:oncelog_audit_age_seconds:min3m > 960
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A stored audit rule is not checked
+          description: >-
+            {{ or $labels.instance "The cluster" }}: the rule {{ $labels.rule }} of group {{ $labels.group }} has not
+            been checked for {{ $value | humanizeDuration }} or more. "oncelog group show" says why.
+          dashboard: /d/oncelog-transactions
+          console: '/#/groups/{{ $labels.group | urlquery | reReplaceAll "[+]" "%20" }}/audit'
+          runbook_url: docs/runbooks/audits.md#oncelogauditnotchecked
+
+      - record: deployment:oncelog_state_used_ratio:max3m
+        expr: |-
+          max_over_time(oncelog_state_used_ratio[3m])
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or max without (instance, pod) (
+            max_over_time(oncelog_state_used_ratio[3m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+
+      # Open transactions come and go, so their share says nothing of a trend.
+      - alert: OncelogStateNearlyFull
+        expr: deployment:oncelog_state_used_ratio:max3m{kind!="open_transactions"} > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The broker nears a limit on what clients may create
+          description: >-
+            {{ or $labels.instance "The cluster" }}: the state of the kind {{ $labels.kind }} has taken
+            {{ $value | humanizePercentage }} of its limit. At the limit, the broker refuses more of it.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/broker.md#oncelogstatenearlyfull
 
       # The lowest lag of ten minutes is compared with that of the ten before, so bursts do not count. A group without
       # members that commits nothing is abandoned. Short transactions in a row can carry its offsets all the time.

@@ -187,7 +187,7 @@ impl Coordinator {
     /// Returns the word for a resource that the catalog does not hold, and its configs.
     fn configs_beside_catalog(&self, kind: ResourceKind, name: &str) -> Option<(&'static str, Configs)> {
         match kind {
-            ResourceKind::Group => Some(("group", self.state.group_configs(&name.into()).configs().clone())),
+            ResourceKind::Group => Some(("group", self.state.group_configs(&name.into()).set_by_users())),
             ResourceKind::ClientMetrics => {
                 Some(("client metrics", self.state.access().subscriptions.get(name).configs().clone()))
             }
@@ -374,6 +374,7 @@ impl Coordinator {
                 Reply::Configs(self.state.group_configs(id).describe(keys, &self.settings.groups))
             }
             StateQuery::ConfiguredGroups => Reply::GroupIds(self.state.configured_groups()),
+            StateQuery::AuditedGroups => Reply::AuditedGroups(self.state.audited_groups()),
             StateQuery::Gauges => Reply::Gauges(Box::new(self.gauges(now))),
         }
     }

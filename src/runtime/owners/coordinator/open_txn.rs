@@ -375,6 +375,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::DeleteTopics(_)
         | Command::GrowTopics { .. }
         | Command::StoreDeclarations(_)
+        | Command::StoreAudit(_)
         | Command::Reassign(_)
         | Command::ChangeAccess(_)
         | Command::Audited(..)

@@ -374,6 +374,14 @@ STORAGE = [
         unit="bytes",
         width=12,
     ),
+    series(
+        "Limits on state",
+        "How much of its limit in bytes or in number each kind of state has taken. At 100 %, the broker refuses more "
+        "of that kind.",
+        [("max by (instance, kind) (oncelog_state_used_ratio{@})", "{{instance}} {{kind}}")],
+        unit="percentunit",
+        width=24,
+    ),
     stat(
         "Failed compactions",
         "Partitions whose last compaction failed, for example on a full disk or a damaged segment. They are served as "

@@ -108,7 +108,15 @@ BEHIND = [
         "can lose such input. The log names the groups, which need enable.auto.commit=false.",
         [("sum(rate(oncelog_transactions_overtaken_total{@}[~]))", "commits")],
         unit="ops",
-        width=24,
+        width=12,
+    ),
+    series(
+        "Age of the audits",
+        "Time since the broker's check of a stored rule was last up to date. It is below half a minute unless an open "
+        "transaction holds the check back, or the check fails or cannot keep up. The top six rules.",
+        [(f"topk(6, max by (group, rule) (oncelog_audit_age_seconds{{{SELECTED}}}))", "{{group}} by {{rule}}")],
+        unit="s",
+        width=12,
     ),
 ]
 
@@ -139,7 +147,8 @@ GROUPS = [
     series(
         "Groups without active consumers",
         "Groups that have committed offsets but have no members, and have committed nothing in the last ten minutes: "
-        "their application is stopped, or they are abandoned. Their lag raises no alert.",
+        "their application is stopped, or they are abandoned. One that has run for long raises OncelogGroupStopped "
+        "when records wait for it.",
         [
             (f'sum(once(oncelog_group_active{{{SELECTED},group!="(other)"}}) == bool 0) or {ZERO}', "not active"),
         ],

@@ -2,6 +2,8 @@
 
 from grafana import (
     CONSOLE,
+    GREEN,
+    PLAIN,
     RED,
     TOPIC,
     YELLOW,
@@ -9,6 +11,7 @@ from grafana import (
     dashboard,
     id_table,
     linked_table,
+    override,
     quantile,
     readiness,
     series,
@@ -31,15 +34,32 @@ def of_groups(matchers: str = "") -> str:
     return f"sum by (group) (rate(oncelog_group_transactions_total{{{NAMED}{matchers}}}[~]))"
 
 
+# From the best to the worst. A group with several rules shows the worst state.
+AUDIT_STATES = [
+    ("not audited", PLAIN),
+    ("holds", GREEN),
+    ("waiting", PLAIN),
+    ("unverified", YELLOW),
+    ("behind", YELLOW),
+    ("failing", RED),
+    ("broken", RED),
+]
+AUDIT_RANKS = " or ".join(
+    f'{rank} * oncelog_audit_state{{@,state="{state}"}}' for rank, (state, _) in enumerate(AUDIT_STATES) if rank > 0
+)
+
 SERVICES = linked_table(
     "Services",
-    "One row for each consumer group. Lag: the age of the oldest committed record that it has not processed. Stalled "
-    "for: how long it has run without progress in a partition in which records wait. The last three columns cover the "
-    "transactions that carry its offsets, and the others of the same transactional ids.",
+    "One row for each consumer group. Audit: whether it keeps its stored rules, and how many results are missing, "
+    "extra or unverified; a click lists the records. Lag: the age of the oldest committed record that it has not "
+    "processed. Stalled for: how long it has run without progress in a partition in which records wait. The last "
+    "three columns cover the transactions that carry its offsets, and the others of the same transactional ids.",
     "groups",
     [
         ("group", "Group", "string"),
         ("diagnosis", "Diagnosis", "string"),
+        ("G", "Audit", "none"),
+        ("H", "Findings", "short"),
         ("A", "Lag", "s"),
         ("C", "Stalled for", "s"),
         ("D", "Commits", "ops"),
@@ -53,9 +73,18 @@ SERVICES = linked_table(
         of_groups(',outcome="commit"'),
         of_groups(',outcome="abort"') + f" / ({of_groups()} > 0)",
         quantile(0.99, "oncelog_group_transaction_duration_seconds", by="group, le", matchers=NAMED) + " >= 0",
+        f"max by (group) ({AUDIT_RANKS} or 0 * oncelog_group_diagnosis{{@}})",
+        "sum by (group) (max by (group, rule, verdict) (oncelog_audit_findings{@}))",
     ],
     width=24,
 )
+AUDIT_URL = "${console:raw}/#/groups/${__data.fields.Group:percentencode}/audit"
+AUDIT_LINK = {"links": [{"targetBlank": True, "title": "Open the audit in the console", "url": AUDIT_URL}]}
+AUDIT_WORDS = {str(rank): {"color": color, "index": rank, "text": text} for rank, (text, color) in enumerate(AUDIT_STATES)}
+SERVICES["fieldConfig"]["overrides"] += [
+    override("Audit", {"mappings": [{"options": AUDIT_WORDS, "type": "value"}], "custom.cellOptions": {"type": "color-text"}, **AUDIT_LINK}),
+    override("Findings", AUDIT_LINK),
+]
 
 SIGNALS = [
     stat(
