@@ -26,6 +26,7 @@ mod scale;
 mod scrub;
 mod security;
 mod starts;
+mod stored_audits;
 mod transactions;
 
 use std::path::PathBuf;
@@ -89,6 +90,7 @@ fn main() {
         Some(Mode::Compaction) => return compaction::run(&program, gigabytes, time),
         Some(Mode::Growth) => return growth::run(&program, only.as_deref()),
         Some(Mode::Isolation) => return isolation::run(&program, before.as_deref(), rounds),
+        Some(Mode::StoredAudits) => return stored_audits::run(&program),
         Some(Mode::Audit) => return audit::run(&program, transactions, records),
         Some(Mode::History) => return history::run(&program, time),
         Some(Mode::Scrub) => return scrub::run(&program, gigabytes, time),
@@ -117,6 +119,7 @@ enum Mode {
     Growth,
     History,
     Audit,
+    StoredAudits,
     Isolation,
 }
 
@@ -134,6 +137,7 @@ impl Mode {
             "growth" => Some(Self::Growth),
             "isolation" => Some(Self::Isolation),
             "audit" => Some(Self::Audit),
+            "stored-audits" => Some(Self::StoredAudits),
             "history" => Some(Self::History),
             "scrub" => Some(Self::Scrub),
             "abuse" => Some(Self::Abuse),
