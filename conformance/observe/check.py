@@ -44,6 +44,7 @@ OWN |= {
 OPEN_LABELS = {"topic", "group", "api", "client_id", "transactional_id", "diagnosis", "rule", "software", "version"}
 OPEN_FAMILIES = {
     "oncelog_build_info",
+    "oncelog_audit_state",
     "oncelog_certificate_expiry_timestamp_seconds",
     "oncelog_durability_info",
     "oncelog_request_errors_total",
@@ -57,8 +58,11 @@ def scrape(program, more=()):
         idle = broker.metrics()
         load.fence_and_hang(broker.address)
         topic, group = load.some_of_everything(broker.address)
+        rule = f"audit.rule.default=--match key --inputs {topic} --results none"
+        storing = [program, "group", "set", group, rule, "--bootstrap", broker.address]
+        subprocess.run(storing, check=True, capture_output=True)
         # Gauges are refreshed periodically, so wait for those of the last operations.
-        wanted = (f'topic="{topic}"', f'group="{group}"')
+        wanted = (f'topic="{topic}"', f'group="{group}"', "oncelog_audit_state")
         until("topic and group in the metrics", lambda: all(each in broker.metrics() for each in wanted), 10)
         until("an old transaction in the metrics", lambda: "oncelog_old_transaction_" in broker.metrics(), 60)
         return idle, broker.metrics()
@@ -132,6 +136,8 @@ def queried_metrics_exist(families):
             continue
         for use in promql.uses(tree):
             family = exposition.of(known, use.metric)
+            if use.metric == "ALERTS":
+                continue
             if family is None:
                 yield f"{where}: no broker exports {use.metric}"
                 continue

@@ -12,7 +12,7 @@ import promql
 UNITS = {
     "none", "short", "percentunit", "s", "bytes", "Bps", "ops", "opm", "reqps", "suffix:/min", "suffix:records",
 }
-OVERRIDES = {"color", "custom.hideFrom", "custom.width", "links", "noValue", "unit"}
+OVERRIDES = {"color", "custom.cellOptions", "custom.hideFrom", "custom.width", "links", "mappings", "noValue", "unit"}
 WIDTH = 24
 
 

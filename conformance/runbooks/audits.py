@@ -45,12 +45,13 @@ def finding(stage: Stage) -> None:
     stage.begins()
     load.write(writer, "orders", 10)
     stage.fires()
-    stage.follow({"mend the service first": payments.clear}, cases=["Results are missing"], finds={"TOPIC": r"  (orders):"})
+    mend = {"mend the service first": payments.clear}
+    stage.follow(mend, cases=["Results are missing"], finds={"TOPIC": r"  (orders):"})
     stage.clears()
     payments[b"0"] = 0
     load.write(writer, "orders", 1)
     stage.becomes("fires again", lambda state: state == "firing")
-    stage.follow({"mend the service first": payments.clear}, cases=["Nothing can be sent again"])
+    stage.follow(mend, cases=["Nothing can be sent again"])
     stage.becomes("clears again", lambda state: state != "firing")
     working.stop()
     reader.close()
@@ -64,7 +65,8 @@ def not_checked(stage: Stage) -> None:
     reader.commit(offsets=[TopicPartition("orders", 0, 0)], asynchronous=False)
     reader.close()
     stage.fires()
-    stage.follow({"Store the rule again": lambda: oncelog(stage, service, "group", "audit", GROUP, *RULE.split(), "--save")})
+    save = ["group", "audit", GROUP, *RULE.split(), "--save"]
+    stage.follow({"Store the rule again": lambda: oncelog(stage, service, *save)})
     stage.clears()
 
 
@@ -81,7 +83,8 @@ def stopped(stage: Stage) -> None:
         working = stage.work(lambda: reader.consume(100, 0.5) and reader.commit(asynchronous=False), 0.1)
         if seconds > 0:
             query = f'oncelog_group_longest_run_seconds{{instance="{service.admin_address}"}} > {seconds}'
-            until("the service has run for long", lambda: stage.run.prometheus.ask("query", query=query)["result"], stage.timeout_s)
+            ask = stage.run.prometheus.ask
+            until("the service has run for long", lambda: ask("query", query=query)["result"], stage.timeout_s)
             working.stop()
             reader.close()
 

@@ -28,9 +28,9 @@ export type Listener = { name: string, bind: string, advertised: string, connect
 export type FoundRecord = { verdict: 'missing' | 'extra' | 'unverified', record: string, topic_id: string, count: number };
 export type AuditStatus = {
   state: 'holds' | 'waiting' | 'unverified' | 'behind' | 'failing' | 'broken', why: string | null, since_unix_ms: number | null, checked_unix_ms: number,
-  passed: number, missing: number, extra: number, unverified: number, unchecked: number, findings: FoundRecord[],
+  passed: number, missing: number, extra: number, unverified: number, unchecked: number, findings: FoundRecord[], found_unix_ms: number | null, last_found: Record<string, number[]>,
 };
-export type StoredRule = { name: string, rule: string, status: AuditStatus | null, accepted: { until_unix_ms?: number | null, records?: FoundRecord[] } | null };
+export type StoredRule = { name: string, rule: string, status: AuditStatus | null, accepted: { records?: FoundRecord[] } | null };
 export type Setting = { name: string, value: string, source: string, description?: string };
 export type Compaction = { state: 'unchecked' | 'waiting' | 'due' | 'running' | 'failed', partitions_left: number, dirty_bytes: number, read_bytes: number, last_pass_unix_ms: number | null, freed_bytes: number };
 export type Topic = Guarded & {

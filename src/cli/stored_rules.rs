@@ -115,8 +115,7 @@ impl StoredRuleArgs {
         let status = stored.status.as_ref().ok_or("the broker has not checked the rule yet")?;
         let mut accepted = AuditAcceptance { note: note.to_owned(), ..stored.accepted.clone() };
         if self.records.is_empty() {
-            accepted.until_unix_ms = Some(status.checked_unix_ms);
-            accepted.records.clear();
+            accepted.add_all(status);
             return Ok((accepted, status.missing + status.extra + status.unverified));
         }
         let mut count = 0;

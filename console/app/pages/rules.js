@@ -12,11 +12,12 @@ import { ago, count, counted } from '../words.js';
 /** @import * as T from '../types.js' */
 
 const RULE = 'audit.rule.';
+const SINGLY_ACCEPTED = 50;
 
 /** @type {Record<T.AuditStatus['state'], [kind: string, words: string]>} */
 const STATES = {
   holds: ['good', 'holds'], waiting: ['', 'waits for its first passed input'], unverified: ['open', 'cannot be verified for some records'],
-  behind: ['open', 'is not checked in time'], failing: ['bad', 'cannot be checked'], broken: ['bad', 'is broken'],
+  behind: ['open', 'is not fully checked'], failing: ['bad', 'cannot be checked'], broken: ['bad', 'is broken'],
 };
 
 /** @param {T.Setting[]} settings @returns {T.StoredRule[]} */
@@ -35,6 +36,9 @@ const configure = (id, settings) => change('PATCH', `/v1/groups/${encodeURICompo
 const found = (status) => status.missing + status.extra + status.unverified;
 
 /** @param {T.AuditStatus} status */
+const listed = (status) => status.findings.reduce((sum, each) => sum + each.count, 0);
+
+/** @param {T.AuditStatus} status */
 function summary(status) {
   const sums = /** @type {const} */ (['missing', 'extra', 'unverified', 'unchecked']).filter((name) => status[name] > 0).map((name) => `, ${count(status[name])} ${name}`);
   const began = status.since_unix_ms === null ? '' : ` It began ${ago(now() - status.since_unix_ms)}.`;
@@ -47,8 +51,11 @@ function summary(status) {
  */
 function Accept({ id, stored: { name, accepted }, status, only, onClose }) {
   const [note, setNote] = useState('');
-  const scope = only ? { until_unix_ms: accepted?.until_unix_ms, records: [...accepted?.records ?? [], only] } : { until_unix_ms: status.checked_unix_ms };
-  return html`<${Confirm} title=${only ? 'Accept this finding?' : 'Accept all findings?'} action="Accept" danger=${false} onClose=${onClose} onDo=${() => configure(id, { [`audit.accepted.${name}`]: JSON.stringify({ note, ...scope }) })}>
+  const records = [...accepted?.records ?? [], ...(only ? [only] : status.findings)];
+  // `AuditAcceptance::add_all` gives the reason.
+  const isListed = listed(status) === status.missing + status.extra && status.unverified === 0 && records.length <= SINGLY_ACCEPTED;
+  const scope = only ? { records } : { until_unix_ms: status.found_unix_ms, ...(isListed ? { records } : { records: [], through: status.last_found }) };
+  return html`<${Confirm} title=${only ? 'Accept this finding?' : 'Accept all findings?'} action="Accept" danger=${false} onClose=${onClose} onDo=${() => configure(id, { [`audit.accepted.${name}`]: JSON.stringify({ ...accepted, note, ...scope }) })}>
     <p>${only ? `The finding at ${only.record} ends` : `The findings end, ${count(found(status))} in all`}, and nothing is repaired. The audit log records your note.</p>
     <label class="field"><span>Note</span><input required value=${note} onInput=${(/** @type {T.Typed} */ event) => setNote(event.target.value)} /></label></${Confirm}>`;
 }
@@ -67,11 +74,10 @@ export function StoredRule({ id, group, stored, again }) {
     { head: 'Count', number: true, cell: (each) => count(each.count) },
     { head: 'Actions', act: true, cell: (only) => html`<button type="button" class="quiet" ...${allowed} onClick=${() => status && setAsked({ status, only })}>Accept…</button>` },
   ];
-  const listed = status?.findings.reduce((sum, each) => sum + each.count, 0) ?? 0;
   return html`<section class="stored"><${Notice} kind=${kind}><div><p><strong>The stored rule ${name} ${words}.</strong> ${status && html`<${Raw} text=${summary(status)} />`}</p>
       <p class="mono"><${Raw} text=${rule} /></p></div></${Notice}>
-    ${status && listed > 0 && html`<${Table} stack caption="Findings of the rule ${name}" columns=${columns} items=${status.findings} keyOf=${(/** @type {T.FoundRecord} */ _, /** @type {number} */ at) => at} />`}
-    ${status && listed < found(status) && html`<p class="scan">Only the first findings are listed.</p>`}
+    ${status && listed(status) > 0 && html`<${Table} stack caption="Findings of the rule ${name}" columns=${columns} items=${status.findings} keyOf=${(/** @type {T.FoundRecord} */ _, /** @type {number} */ at) => at} />`}
+    ${status && listed(status) < found(status) && html`<p class="scan">Only the first findings are listed.</p>`}
     <div class="bar">${status && found(status) > 0 && html`<button type="button" ...${allowed} onClick=${() => setAsked({ status })}>Accept all…</button>`}
       <${Link} to=${['groups', id, 'audit']} query=${{ rule: name }}>Count it now, with the ids</${Link}><span class="push"></span>
       <button type="button" class="quiet" ...${allowed} onClick=${() => setAsked('delete')}>Delete rule…</button></div>

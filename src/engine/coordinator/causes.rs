@@ -120,7 +120,8 @@ impl Evidence<'_> {
             );
             causes.push(DiagnosisCause::new(Diagnosis::Ahead, message));
         }
-        let mut expiring = self.parts_where(PartitionLag::is_expiring).peekable();
+        let mut expiring =
+            self.parts_where(PartitionLag::is_expiring).filter(|part| self.group.offsets.contains_key(part)).peekable();
         if expiring.peek().is_some() {
             let message = format!(
                 "Retention will soon delete records that the group has not read. The next ones, at {}, have less than a \

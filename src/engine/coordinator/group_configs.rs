@@ -47,11 +47,16 @@ impl CoordinatorState {
         Ok(())
     }
 
-    /// Does nothing if the rule has changed meanwhile. The check bounds its own size, and must go on in a state that is full.
-    pub fn store_audit(&mut self, checkpoint: &AuditCheckpoint) {
-        if let Some(configs) = self.group_configs(&checkpoint.group).with_checkpoint(checkpoint) {
-            self.put_group_configs(&checkpoint.group, Some(Arc::new(configs)));
-        }
+    /// Does nothing if the rule has changed meanwhile.
+    ///
+    /// # Errors
+    /// `PolicyViolation` if the state has no room for it.
+    pub fn store_audit(&mut self, checkpoint: &AuditCheckpoint) -> Result<(), Refusal> {
+        let (id, before) = (&checkpoint.group, self.group_configs(&checkpoint.group));
+        let Some(after) = before.with_checkpoint(checkpoint) else { return Ok(()) };
+        self.admit(StateKind::Groups, after.audit_bytes().saturating_sub(before.audit_bytes()), id.as_str())?;
+        self.put_group_configs(id, Some(Arc::new(after)));
+        Ok(())
     }
 
     pub fn audited_groups(&self) -> Vec<(GroupId, Arc<GroupOverrides>)> {

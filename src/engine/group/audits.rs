@@ -1,14 +1,14 @@
 //! A group's stored audit rules. They are among its configs, so they need no kind of row of their own.
 //!
 //! Each rule has up to four keys. Users set the rule and what is accepted of its findings. The broker writes its status, which is
-//! read-only, and its ledger, which nobody is shown. A rule that is changed or deleted loses those two in the same commit.
+//! read-only, and its ledger, which nobody is shown. A rule that is changed or deleted loses the other three in the same commit.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::{AlterOp, ConfigEntry, ConfigSource, ConfigType, ConfigValue};
-use crate::{GroupId, SortedMap};
+use crate::{GroupId, Offset, SortedMap};
 
 /// The client id with which the broker reads for its check.
 pub const AUDIT_CLIENT_ID: &str = "oncelog-audit";
@@ -17,7 +17,10 @@ pub const MAX_RULES: usize = 256;
 const RULES_PER_GROUP: usize = 8;
 const NAME_BYTES: usize = 64;
 const RULE_BYTES: usize = 4 << 10;
-const ACCEPTANCE_BYTES: usize = 16 << 10;
+/// Older versions of DescribeConfigs cannot carry a value of 32 KiB.
+const ACCEPTANCE_BYTES: usize = 32_000;
+/// Accepting all findings names them one by one as long as it then has no more records than this.
+const SINGLY_ACCEPTED: usize = 50;
 const FLAGS: [&str; 7] = ["match", "inputs", "results", "where", "results-where", "expect", "within"];
 
 type Configs = SortedMap<String, String>;
@@ -58,11 +61,33 @@ pub struct AuditCheckpoint {
 pub struct AuditAcceptance {
     /// The reason for the last acceptance. The audit log has the earlier ones.
     pub note: String,
-    /// All findings up to this time are accepted.
+    /// All that the broker has found up to this time is accepted.
     #[serde(default)]
     pub until_unix_ms: Option<i64>,
+    /// The command knows no times of findings, so these two tell it which are meant.
     #[serde(default)]
     pub records: Vec<FoundRecord>,
+    #[serde(default)]
+    pub through: LastFoundOffsets,
+}
+
+/// By topic id, the offset of the last finding in each partition, or -1.
+pub type LastFoundOffsets = SortedMap<String, Vec<Offset>>;
+
+impl AuditAcceptance {
+    /// Adds all findings of this status. Offsets are the second choice, because they also excuse later faults of an id that repeats.
+    pub fn add_all(&mut self, status: &AuditStatus) {
+        self.until_unix_ms = status.found_unix_ms;
+        self.records.extend_from_slice(&status.findings);
+        let listed: u64 = status.findings.iter().map(|finding| finding.count).sum();
+        if listed != status.missing.saturating_add(status.extra)
+            || status.unverified > 0
+            || self.records.len() > SINGLY_ACCEPTED
+        {
+            self.records.clear();
+            self.through.clone_from(&status.last_found);
+        }
+    }
 }
 
 /// The record that stands for a finding. If its id repeats, it is the latest one with that id.
@@ -103,6 +128,9 @@ pub struct AuditStatus {
     pub unchecked: u64,
     /// The first findings. The three sums above count all.
     pub findings: Vec<FoundRecord>,
+    /// When and where the last findings were made, whether they have ended or not.
+    pub found_unix_ms: Option<i64>,
+    pub last_found: LastFoundOffsets,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,7 +141,7 @@ pub enum AuditState {
     #[default]
     Waiting,
     Unverified,
-    /// The check does not keep up, or an open transaction holds it back.
+    /// The check passes over records, or an open transaction holds it back.
     Behind,
     /// The rule cannot be checked.
     Failing,
@@ -253,9 +281,11 @@ pub(super) fn alter(configs: &mut Configs, kind: AuditConfigKey, name: &str, op:
 /// Gives each unchanged rule what the broker has stored for it, and removes all that has lost its rule.
 pub(super) fn carry_over(before: &Configs, after: &mut Configs) {
     let own = |key: &str| AuditConfigKey::parse(key).map(|(kind, name)| (kind, AuditConfigKey::Rule.of(name)));
-    let orphans = after
-        .keys()
-        .filter(|key| own(key).is_some_and(|(kind, rule)| !kind.is_settable() || !after.contains_key(&rule)));
+    let is_orphan = |key: &str| {
+        let is_stale = |rule: &String| after.get(rule) != before.get(rule) && after.get(key) == before.get(key);
+        own(key).is_some_and(|(kind, rule)| !kind.is_settable() || !after.contains_key(&rule) || is_stale(&rule))
+    };
+    let orphans = after.keys().filter(|key| is_orphan(key));
     for key in orphans.cloned().collect::<Vec<_>>() {
         after.remove(&key);
     }

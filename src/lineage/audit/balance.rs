@@ -52,6 +52,14 @@ pub(super) struct PartitionBounds {
     pub(super) safe_from: Offset,
     /// How many missing or extra results are accepted at a record.
     pub(super) accepted: SortedMap<Offset, u64>,
+    /// One is accepted at each record up to this one.
+    pub(super) accepted_through: Option<Offset>,
+}
+
+impl PartitionBounds {
+    pub(super) fn accepted_at(&self, offset: Offset) -> u64 {
+        self.accepted.get(&offset).copied().unwrap_or(u64::from(Some(offset) <= self.accepted_through))
+    }
 }
 
 /// What holds for all ids.
@@ -153,7 +161,7 @@ impl IdCounts {
             }
         };
         side.all += 1;
-        side.accepted += bounds.accepted.get(&offset).copied().unwrap_or(0);
+        side.accepted = side.accepted.saturating_add(bounds.accepted_at(offset));
         side.before_window += u64::from(is_early);
         if is_due {
             side.within += u64::from(!is_early && tally.role != RecordRole::LaterResult);
@@ -172,7 +180,7 @@ impl IdCounts {
 
     pub(super) fn balance(&self, terms: &CountingTerms) -> Balance {
         let (lacks, exceeds) = (self.inputs.accepted, self.results.accepted);
-        match (self.plain_balance(terms), lacks + exceeds) {
+        match (self.plain_balance(terms), lacks.max(exceeds)) {
             (balance, 0) => balance,
             (Balance::Missing(count), _) if count > lacks => Balance::Missing(count - lacks),
             (Balance::Extra(count), _) if count > exceeds => Balance::Extra(count - exceeds),

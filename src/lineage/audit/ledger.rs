@@ -2,7 +2,7 @@
 //!
 //! An id is kept as a keyed hash. A lack becomes a finding when `--within` has passed. A surplus becomes one when a later round has
 //! looked for its id among the waiting input. Whatever is lost, to deletion or for lack of room, excuses the other side for as long
-//! as it could explain it, so a loss of knowledge never makes a finding.
+//! as it could explain it, so a loss of knowledge never makes a finding. It is counted as unchecked.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +15,8 @@ use super::rule::ExpectedResults;
 
 /// Stands for the time of the next round.
 const NEXT_ROUND: i64 = i64::MAX;
+/// If none of so many inputs outside `--where` has had a result, they may be dropped at once.
+const TELLING_EXEMPT_INPUTS: u64 = 1_000;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
@@ -30,6 +32,10 @@ pub(super) struct AuditLedger {
     pub(super) has_pairs: bool,
     /// Whether an id has been dropped that may get any number of results.
     has_forgotten_ids: bool,
+    /// The inputs outside `--where`, and whether any has had a result.
+    exempt_inputs: u64,
+    has_exempt_results: bool,
+    pub(super) found_ms: Option<i64>,
     /// The findings for which there is no room, or which have no id.
     counted: CountedFindings,
     pub(super) unchecked: u64,
@@ -45,6 +51,7 @@ pub(super) struct AuditLedger {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct LedgerPartition {
     pub(super) side: AuditSide,
+    pub(super) topic: String,
     pub(super) topic_id: String,
     pub(super) index: i32,
     /// The records below it are counted.
@@ -53,6 +60,7 @@ pub(super) struct LedgerPartition {
     pub(super) owed_from: Offset,
     /// The result of an input below it may have been passed over.
     pub(super) safe_from: Offset,
+    pub(super) last_found: Option<Offset>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,6 +71,8 @@ struct CountedFindings {
     /// The partition and the offset of the last unverified record.
     unverified_at: (usize, Offset),
     grown_ms: i64,
+    /// So many missing results may be among the unverified records.
+    results_without_id: u64,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,6 +110,7 @@ impl From<OpenId> for StoredId {
 }
 
 /// What holds for one round.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct RoundTerms<'a> {
     pub(super) expect: ExpectedResults,
     pub(super) within_ms: i64,
@@ -108,12 +119,19 @@ pub(super) struct RoundTerms<'a> {
     pub(super) ends: &'a [(Offset, Offset)],
     /// Whether the tallies have all input that is waiting.
     pub(super) has_waiting: bool,
+    /// Whether they have the results of earlier rounds again.
+    pub(super) has_older: bool,
     pub(super) most_ids: usize,
 }
 
 /// The records of one id in one round.
 #[derive(Default)]
 struct NewRecords {
+    /// Inputs that need a result, which may have been passed over. They are among the spare ones.
+    excused: u32,
+    exempt: u32,
+    /// Results that an earlier round has counted.
+    older_results: u32,
     due: u32,
     spare: u32,
     copies: u32,
@@ -201,13 +219,6 @@ impl OpenId {
         self.open_ms = now_ms;
     }
 
-    fn find(&mut self, count: u32, now_ms: i64) {
-        if count > 0 {
-            self.found += count;
-            self.found_ms = now_ms;
-        }
-    }
-
     /// The lowest is kept first: findings, then the oldest open ids, and then the newest spare ones.
     fn rank(&self) -> (u8, i64, Offset) {
         match (self.found, self.imbalance()) {
@@ -235,17 +246,45 @@ impl AuditLedger {
         }
     }
 
+    fn note_found(&mut self, (partition, offset): (usize, Offset), now_ms: i64) {
+        self.found_ms = Some(now_ms);
+        self.partitions
+            .get_mut(partition)
+            .into_iter()
+            .for_each(|one| one.last_found = one.last_found.max(Some(offset)));
+    }
+
+    /// `at` is the last of these records.
     pub(super) fn add_unverified(&mut self, count: u64, at: (usize, Offset), now_ms: i64) {
+        self.note_found(at, now_ms);
         self.counted.unverified += count;
         self.counted.unverified_at = at;
         self.counted.grown_ms = now_ms;
+        if self.partitions.get(at.0).is_some_and(|one| one.side == AuditSide::Results) {
+            self.counted.results_without_id += count;
+        }
     }
 
-    /// Takes other partitions, among which are all that it has.
-    pub(super) fn widen(&mut self, partitions: Vec<LedgerPartition>, new_index: &[usize]) {
-        let places = self.ids.iter_mut().map(|id| &mut id.partition).chain([&mut self.counted.unverified_at.0]);
-        places.for_each(|index| *index = new_index.get(*index).copied().unwrap_or(0));
-        self.partitions = partitions;
+    /// Takes other partitions. `new_index` has the new place of each that it had, or `None` if its topic is deleted.
+    pub(super) fn refit(&mut self, partitions: Vec<LedgerPartition>, new_index: &[Option<usize>]) {
+        let gone = std::mem::replace(&mut self.partitions, partitions).into_iter().zip(new_index);
+        gone.filter(|(_, new)| new.is_none()).for_each(|(old, _)| self.lose(old.side));
+        let moved = |index: usize| new_index.get(index).copied().flatten();
+        self.counted.unverified_at.0 = moved(self.counted.unverified_at.0).unwrap_or(usize::MAX);
+        for mut id in std::mem::take(&mut self.ids) {
+            match moved(id.partition) {
+                None if id.imbalance() > 0 => self.forget(&id),
+                new => {
+                    id.partition = new.unwrap_or(0);
+                    self.ids.push(id);
+                }
+            }
+        }
+    }
+
+    /// Whether a lack is due, whose id may have had a result that is forgotten.
+    pub(super) fn needs_older_results(&self, due_ms: i64) -> bool {
+        self.has_forgotten_ids && self.ids.iter().any(|id| id.surplus < 0 && id.aging > 0 && id.open_ms <= due_ms)
     }
 
     /// Whether a surplus that is no finding has outlasted a round.
@@ -266,6 +305,7 @@ impl AuditLedger {
             self.counted = CountedFindings::default();
         } else if is_accepted(partition, offset) {
             self.counted.unverified = 0;
+            self.counted.results_without_id = 0;
         }
     }
 
@@ -303,22 +343,32 @@ impl AuditLedger {
             return;
         }
         self.ids.select_nth_unstable_by_key(most_ids, OpenId::rank);
+        let has_no_spare_results =
+            expect == ExpectedResults::One && self.exempt_inputs >= TELLING_EXEMPT_INPUTS && !self.has_exempt_results;
         for id in self.ids.split_off(most_ids) {
-            if id.found > 0 {
-                let counted = if id.surplus < 0 { &mut self.counted.missing } else { &mut self.counted.extra };
-                *counted += u64::from(id.found);
-                self.counted.grown_ms = self.counted.grown_ms.max(id.found_ms);
-            }
-            self.unchecked += u64::from(id.open());
+            self.forget(&id);
             self.has_forgotten_ids |= expect == ExpectedResults::Some;
-            if id.has_unproven_surplus() {
-                self.lose(AuditSide::Results);
-            }
-            if id.surplus < 0 && id.open() > 0 || id.spare > 0 && id.open_ms > recent_ms {
+            if id.spare > 0 && id.open_ms > recent_ms && !has_no_spare_results {
+                self.unchecked += u64::from(expect != ExpectedResults::Some);
                 self.lose(AuditSide::Inputs);
             }
         }
         self.ids.sort_unstable_by_key(|id| id.hash);
+    }
+
+    /// Its finding is only counted from now on.
+    fn forget(&mut self, id: &OpenId) {
+        if id.found > 0 {
+            let counted = if id.surplus < 0 { &mut self.counted.missing } else { &mut self.counted.extra };
+            *counted += u64::from(id.found);
+            self.counted.grown_ms = self.counted.grown_ms.max(id.found_ms);
+        }
+        self.unchecked += u64::from(id.open());
+        if id.has_unproven_surplus() {
+            self.lose(AuditSide::Results);
+        } else if id.open() > 0 {
+            self.lose(AuditSide::Inputs);
+        }
     }
 
     pub(super) fn begin_round(mut self, terms: RoundTerms<'_>) -> LedgerRound<'_> {
@@ -347,7 +397,9 @@ impl LedgerRound<'_> {
         let (_, new) = self.current.get_or_insert_with(|| (hash, NewRecords::default()));
         let is_passed = self.terms.ends.get(tally.partition).is_some_and(|(passed, _)| tally.offset < *passed);
         let is_safe = self.next.partitions.get(tally.partition).is_some_and(|one| tally.offset >= one.safe_from);
+        let is_older = self.next.partitions.get(tally.partition).is_some_and(|one| tally.offset < one.position);
         match (tally.role, is_passed) {
+            (RecordRole::Result | RecordRole::LaterResult, _) if is_older => new.older_results += 1,
             (RecordRole::Result | RecordRole::LaterResult, _) => {
                 new.results += 1;
                 new.last_result = Some(tally);
@@ -360,7 +412,11 @@ impl LedgerRound<'_> {
             (RecordRole::Input | RecordRole::SharedInput | RecordRole::Exempt | RecordRole::LaterInput, false) => {
                 new.waiting += 1;
             }
-            (RecordRole::Exempt | RecordRole::LaterInput, true) => new.spare += 1,
+            (RecordRole::Exempt | RecordRole::LaterInput, true) => {
+                self.next.exempt_inputs += 1;
+                new.exempt += 1;
+                new.spare += 1;
+            }
             (RecordRole::Input | RecordRole::SharedInput, true) => {
                 self.next.passed += 1;
                 new.first_due.get_or_insert(tally);
@@ -368,6 +424,7 @@ impl LedgerRound<'_> {
                     new.due += 1;
                     new.last_input = Some(tally);
                 } else {
+                    new.excused += u32::from(self.terms.expect != ExpectedResults::AtMostOne);
                     new.spare += 1;
                 }
             }
@@ -407,7 +464,14 @@ impl LedgerRound<'_> {
                 new.spare += 1;
             }
         }
+        if id.surplus < 0 || new.due > 0 {
+            new.results += new.older_results;
+        }
         id.add(&new, self.terms.expect);
+        if id.surplus <= 0 && id.spare < u32::MAX {
+            self.next.unchecked += u64::from(new.excused);
+        }
+        self.next.has_exempt_results |= id.surplus > 0 && (new.exempt > 0 || before.spare > 0 && before.surplus == 0);
         let has_input = before.surplus < 0 || before.spare > 0 || new.due + new.spare > 0;
         self.next.has_results |= new.results > 0;
         if has_input && (before.surplus > 0 || new.results > 0) {
@@ -446,7 +510,7 @@ impl LedgerRound<'_> {
             let late = extra.min(u32::try_from(self.next.counted.missing).unwrap_or(u32::MAX));
             self.next.counted.missing -= u64::from(late);
             id.excuse(late);
-            id.find(extra - late, now_ms);
+            self.find(&mut id, extra - late);
             id.aging = 0;
         }
         if id.aging == 0 && id.open() > 0 {
@@ -460,16 +524,31 @@ impl LedgerRound<'_> {
         }
     }
 
+    fn find(&mut self, id: &mut OpenId, count: u32) {
+        if count > 0 {
+            id.found += count;
+            id.found_ms = self.terms.now_ms;
+            self.next.note_found((id.partition, id.offset), id.found_ms);
+        }
+    }
+
     /// Turns the lacks that are old enough into findings, and makes room.
     fn settle(&mut self) {
-        let RoundTerms { now_ms, within_ms, expect, most_ids, .. } = self.terms;
+        let RoundTerms { now_ms, within_ms, expect, has_older, most_ids, .. } = self.terms;
         let mut ids = std::mem::take(&mut self.next.ids);
-        for id in ids.iter_mut().filter(|id| id.surplus < 0 && id.aging > 0 && now_ms - id.open_ms >= within_ms) {
-            if self.next.partitions.get(id.partition).is_some_and(|one| id.offset < one.owed_from) {
-                self.next.add_unverified(id.aging.into(), (id.partition, id.offset), now_ms);
-                id.excuse(id.aging);
+        let knows_all = has_older || !self.next.has_forgotten_ids;
+        for id in
+            ids.iter_mut().filter(|id| knows_all && id.surplus < 0 && id.aging > 0 && now_ms - id.open_ms >= within_ms)
+        {
+            let unnamed = id.aging.min(u32::try_from(self.next.counted.results_without_id).unwrap_or(u32::MAX));
+            self.next.counted.results_without_id -= u64::from(unnamed);
+            let lack = id.aging - unnamed;
+            id.excuse(unnamed);
+            if lack > 0 && self.next.partitions.get(id.partition).is_some_and(|one| id.offset < one.owed_from) {
+                self.next.add_unverified(lack.into(), (id.partition, id.offset), now_ms);
+                id.excuse(lack);
             } else {
-                id.find(id.aging, now_ms);
+                self.find(id, lack);
             }
             id.restart_aging(now_ms);
         }

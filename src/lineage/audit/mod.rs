@@ -94,12 +94,7 @@ impl AuditQuestion<'_> {
     /// Returns the same question for a stored rule, without what is accepted.
     pub fn by_stored(&self, stored: &StoredAudit) -> Result<Self, LineageError> {
         let invalid = |why| LineageError::Unanswerable(format!("the stored rule {:?} is invalid: {why}", stored.name));
-        Ok(Self {
-            rule: stored.rule.parse().map_err(invalid)?,
-            since_unix_ms: self.since_unix_ms.max(stored.accepted.until_unix_ms),
-            accepted: stored.accepted.clone(),
-            ..self.clone()
-        })
+        Ok(Self { rule: stored.rule.parse().map_err(invalid)?, accepted: stored.accepted.clone(), ..self.clone() })
     }
 }
 

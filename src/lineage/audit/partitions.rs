@@ -102,7 +102,7 @@ impl AuditedPartition {
             Some(ValueMeaning::Unknown) => ", which needs a schema registry".to_owned(),
             Some(ValueMeaning::Decoded { .. }) | None => String::new(),
         };
-        if self.bounds.accepted.contains_key(&offset) {
+        if self.bounds.accepted_at(offset) > 0 {
             return;
         }
         let some = self.unidentified.get_or_insert_default();
@@ -158,6 +158,8 @@ impl GroupAudit<'_> {
                 let place = accepted.record.parse::<RecordLocation>().ok().filter(|it| it.partition == one.name.index);
                 one.bounds.accepted.extend(place.map(|place| (place.offset, accepted.count)));
             }
+            let through = self.question.accepted.through.get(&one.topic_id).zip(usize::try_from(one.name.index).ok());
+            one.bounds.accepted_through = through.and_then(|(offsets, index)| offsets.get(index).copied());
             one.last_open = end.last_open;
             // Finding the name passes over every transactional id.
             if let Some(producer) = end.held_by.filter(|_| !patience.is_zero()) {

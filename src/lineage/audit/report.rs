@@ -3,7 +3,6 @@
 use serde::Serialize;
 
 use oncelog_engine::SortedMap;
-use oncelog_engine::group::audits::AuditAcceptance;
 
 use super::balance::{Balance, IdCounts, Tally};
 use super::counting::CountedSides;
@@ -174,15 +173,11 @@ impl GroupAudit<'_> {
                 ExpectedResults::AtMostOne => "at most one result",
             };
             let which = if self.rule.conditions.is_empty() { "" } else { " that meets --where" };
-            let but = if self.question.accepted.records.is_empty() { "" } else { ", except where that is accepted" };
+            let but = if self.question.accepted.note.is_empty() { "" } else { ", except where that is accepted" };
             report.summary.push(format!("Each passed input{which} has {results}, and each result has its input{but}."));
         }
-        let AuditAcceptance { note, until_unix_ms, records } = &self.question.accepted;
-        let earlier = until_unix_ms.map(|ms| format!("all findings until {}", instant(ms)));
-        let single = (!records.is_empty()).then(|| counted(records.len() as u64, "single finding"));
-        if let all @ [_, ..] = &Vec::from_iter(earlier.into_iter().chain(single))[..] {
-            report.summary.push(format!("Accepted: {}. The last note is {note:?}.", all.join(", and ")));
-        }
+        let note = Some(&self.question.accepted.note).filter(|note| !note.is_empty());
+        report.summary.extend(note.map(|note| format!("Accepted findings are left out. The last note is {note:?}.")));
         Ok(report)
     }
 

@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout};
 
 use oncelog_client::PartitionName;
 use oncelog_engine::group::audits::{
-    AuditAcceptance, AuditState, AuditStatus, FindingVerdict, FoundRecord, StoredAudit,
+    AuditAcceptance, AuditState, AuditStatus, FindingVerdict, FoundRecord, LastFoundOffsets, StoredAudit,
 };
 use oncelog_engine::{Offset, RecordLocation, SortedMap};
 
@@ -18,23 +18,21 @@ use super::counting::DEFAULT_WITHIN;
 use super::ledger::{AuditLedger, LedgerPartition, RoundTerms};
 use super::partitions::{AuditSide, AuditedPartition};
 use super::past::GroupPast;
-use super::rule::{AuditRule, IdMatch};
+use super::rule::AuditRule;
 use super::tallies::TallySorter;
 use super::{AuditQuestion, GroupAudit};
 use crate::reader::{LineageReader, UnreadCause};
 use crate::{LineageCaller, LineageError};
 
 const MAX_PARTITIONS: usize = 1_024;
-/// A new rule counts the logs from their beginning if they have no more offsets than this.
-const FIRST_ROUND_OFFSETS: i64 = 1_000_000;
+/// The most offsets that are read beyond the new ones: the logs before a new rule, the waiting input, or older results.
+const SEARCHED_OFFSETS: i64 = 1_000_000;
 /// Beyond one of these, a round is given up, and the check goes on at the present ends.
 const ROUND_OFFSETS: i64 = 4_000_000;
 const ROUND_TIME: Duration = Duration::from_secs(120);
-/// So few deleted offsets may all have been markers, before which a consumer stands when it has read everything.
-const FEW_OFFSETS: i64 = 16;
 /// A transaction that holds a round back for longer is named.
 const HELD_MS: i64 = 60_000;
-const LISTED_FINDINGS: usize = 50;
+const LISTED_FINDINGS: usize = 40;
 
 /// What the caller gives one step of a check.
 #[derive(Clone, Copy)]
@@ -53,11 +51,11 @@ pub struct RuleWatch {
     rule: Result<AuditRule, String>,
     ledger: Option<AuditLedger>,
     status: AuditStatus,
-    /// The partitions of the ledger by name, once a round has looked them up.
-    names: Vec<PartitionName>,
     cut: Option<RoundCut>,
     /// When the waiting input was last read.
     looked_ahead_ms: i64,
+    /// When the results of earlier rounds were last read again.
+    looked_back_ms: i64,
 }
 
 /// The beginning of a round that waits for open transactions.
@@ -76,9 +74,9 @@ impl RuleWatch {
             rule: stored.rule.parse(),
             ledger: ledger.and_then(|text| serde_json::from_str(text).ok()),
             status: stored.status.clone().unwrap_or(AuditStatus { checked_unix_ms: wall_ms, ..AuditStatus::default() }),
-            names: Vec::new(),
             cut: None,
             looked_ahead_ms: 0,
+            looked_back_ms: 0,
         }
     }
 
@@ -112,9 +110,9 @@ impl RuleWatch {
             Ok(trouble) => trouble,
             Err(failure) => Some((AuditState::Failing, failure.to_string())),
         };
-        if self.cut.is_none() || trouble.is_some() {
-            self.report(accepted, trouble);
-        }
+        let status = &self.status;
+        let unchanged = self.cut.as_ref().and(status.why.clone()).map(|why| (status.state, why));
+        self.report(accepted, trouble.or(unchanged), (terms.wall_ms)());
     }
 
     /// Returns what the status must say beside the findings.
@@ -142,7 +140,6 @@ impl RuleWatch {
             offsets_taken: Instant::now(),
             past,
         };
-        let matching = audit.matching().map_err(LineageError::Unanswerable)?;
         let now_ms = (terms.wall_ms)();
         let mut all = audit.open_side(AuditSide::Results, Duration::ZERO).await?;
         all.extend(audit.open_side(AuditSide::Inputs, Duration::ZERO).await?);
@@ -160,82 +157,107 @@ impl RuleWatch {
             let why = format!("an open transaction holds the check back at {}", held.location(held.log.end));
             return Ok((now_ms - self.cut.insert(cut).taken_ms >= HELD_MS).then_some((AuditState::Behind, why)));
         }
-        let Some(mut ledger) = self.ledger.as_ref().and_then(|ledger| fitted(ledger, &all)) else {
+        let Some(ledger) = self.ledger.as_ref().and_then(|ledger| fitted(ledger, &all)) else {
             self.ledger = Some(first_ledger(&all, audit.reader, &self.group, accepted, terms).await?);
-            self.names = all.into_iter().map(|one| one.name).collect();
             return Ok(None);
         };
+        let unchecked = self.status.unchecked;
+        // What is written while a round waits is not read in full, so the round has the time of its cut.
+        let ledger = self.count(&mut audit, &mut all, ledger, cut.taken_ms, terms.most_ids).await?;
+        if self.ledger.insert(ledger).unchecked > unchecked {
+            let why = "the check passes over records that are deleted, or for which it has no time or no room";
+            return Ok(Some((AuditState::Behind, why.to_owned())));
+        }
+        self.status.checked_unix_ms = cut.taken_ms;
+        Ok(absent.map(|topic| (AuditState::Waiting, format!("there is no topic {topic}"))))
+    }
+
+    /// Returns the ledger with the records that are new in these partitions.
+    async fn count(
+        &mut self,
+        audit: &mut GroupAudit<'_>,
+        all: &mut [AuditedPartition],
+        mut ledger: AuditLedger,
+        now_ms: i64,
+        most_ids: usize,
+    ) -> Result<AuditLedger, LineageError> {
         let mut ends = Vec::new();
         for (one, kept) in all.iter_mut().zip(&ledger.partitions) {
             let end = if one.side == AuditSide::Inputs { one.bounds.committed.min(one.log.end) } else { one.log.end };
-            one.bounds.committed = if is_in_gap(one, end) { kept.position } else { end.max(kept.position) };
             one.read_from = kept.position.max(one.log.start);
+            one.bounds.committed = if is_in_gap(one, end) { one.read_from } else { end.max(one.read_from) };
             ends.push((one.bounds.committed, one.log.end));
         }
+        // So the waiting input costs at most a thousand offsets a second, and the older results ten thousand.
         let backlog: i64 = all.iter().map(|one| one.unused.used_in(one.bounds.committed..one.log.end)).sum();
-        // So the waiting input costs at most a thousand offsets a second.
-        let has_waiting =
-            backlog <= (now_ms - self.looked_ahead_ms).min(FIRST_ROUND_OFFSETS) && ledger.has_lasting_surplus();
-        all.iter_mut().filter(|_| !has_waiting).for_each(|one| one.log.end = one.bounds.committed);
-        let mut tallies = tally_round(&mut audit, &mut all, &matching, &mut ledger).await?;
-        let trouble = match &tallies {
-            Some(_) => absent.map(|topic| (AuditState::Waiting, format!("there is no topic {topic}"))),
-            None => Some((AuditState::Behind, "records come faster than they can be checked".to_owned())),
+        let mut has_waiting =
+            backlog <= (now_ms - self.looked_ahead_ms).min(SEARCHED_OFFSETS) && ledger.has_lasting_surplus();
+        let share =
+            SEARCHED_OFFSETS / all.iter().map(|one| i64::from(one.side == AuditSide::Results)).sum::<i64>().max(1);
+        let older = |one: &AuditedPartition| match one.side {
+            AuditSide::Results => one.unused.back_from(one.read_from, share).max(one.log.start)..one.read_from,
+            AuditSide::Inputs => one.read_from..one.read_from,
         };
-        note_losses(&all, &mut ledger, tallies.is_some(), now_ms);
+        let mut has_older = all.iter().map(|one| one.unused.used_in(older(one))).sum::<i64>() / 10
+            <= now_ms - self.looked_back_ms
+            && ledger.needs_older_results(now_ms - within_ms(&audit.rule, &ledger));
+        let unread: i64 = all.iter().map(|one| one.unused.used_in(one.read_from..one.bounds.committed)).sum();
+        for one in all.iter_mut() {
+            one.log.end = if has_waiting { one.log.end } else { one.bounds.committed };
+            one.read_from = if has_older { older(one).start } else { one.read_from };
+        }
+        let tallies = if unread <= ROUND_OFFSETS { tally_round(audit, all, ledger.key).await? } else { None };
+        if tallies.is_none() {
+            ledger.unchecked += unread.unsigned_abs();
+            has_waiting = false;
+            has_older = false;
+        }
+        note_losses(all, &mut ledger, tallies.is_some(), now_ms);
+        self.looked_ahead_ms = if has_waiting { now_ms } else { self.looked_ahead_ms };
+        self.looked_back_ms = if has_older { now_ms } else { self.looked_back_ms };
         let (expect, within_ms) = (audit.rule.expect, within_ms(&audit.rule, &ledger));
-        let has_waiting = has_waiting && tallies.is_some();
-        let mut round = ledger.begin_round(RoundTerms {
-            expect,
-            within_ms,
-            now_ms,
-            ends: &ends,
-            has_waiting,
-            most_ids: terms.most_ids,
-        });
-        let mut sorted = tallies.take().map(TallySorter::finish).transpose()?;
-        while let Some((hash, tally)) = sorted.as_mut().map_or(Ok(None), |sorted| sorted.next())? {
-            round.add(hash.try_into().map_or(0, u64::from_be_bytes), tally);
-            caller.tell(tally.offset, &(0..0));
+        let terms = RoundTerms { expect, within_ms, now_ms, ends: &ends, has_waiting, has_older, most_ids };
+        let mut round = ledger.begin_round(terms);
+        if let Some(mut sorted) = tallies.map(TallySorter::finish).transpose()? {
+            while let Some((hash, tally)) = sorted.next()? {
+                round.add(hash.try_into().map_or(0, u64::from_be_bytes), tally);
+                audit.caller.tell(tally.offset, &(0..0));
+            }
         }
-        self.ledger = Some(round.finish());
-        self.names = all.into_iter().map(|one| one.name).collect();
-        if has_waiting {
-            self.looked_ahead_ms = now_ms;
-        }
-        if sorted.is_some() {
-            self.status.checked_unix_ms = now_ms;
-        }
-        Ok(trouble)
+        Ok(round.finish())
     }
 
-    fn report(&mut self, accepted: &AuditAcceptance, trouble: Option<(AuditState, String)>) {
-        let Self { status, names, .. } = self;
+    fn report(&mut self, accepted: &AuditAcceptance, trouble: Option<(AuditState, String)>, wall_ms: i64) {
+        let status = &mut self.status;
         let (trouble, mut why) = trouble.unzip();
-        // After a start, the stored findings stand until the partitions have been looked up.
-        if let Some(ledger) = self.ledger.as_mut().filter(|ledger| ledger.partitions.len() == names.len()) {
-            let ids: Vec<String> = ledger.partitions.iter().map(|one| one.topic_id.clone()).collect();
+        if let Some(ledger) = &mut self.ledger {
+            let partitions = ledger.partitions.clone();
             let place = |at: usize, offset| {
-                let name = names.get(at)?;
-                let location = RecordLocation { topic: name.topic.to_string(), partition: name.index, offset };
-                Some((location.to_string(), ids.get(at)?.clone()))
+                let LedgerPartition { topic, topic_id, index, .. } = partitions.get(at)?;
+                Some((RecordLocation { topic: topic.clone(), partition: *index, offset }.to_string(), topic_id.clone()))
             };
             let is_accepted = |(record, topic_id): (String, String)| {
                 accepted.records.iter().any(|it| it.record == record && it.topic_id == topic_id)
             };
-            ledger.accept(accepted.until_unix_ms, &|at, offset| {
+            // Nobody can accept a finding that is still to come.
+            ledger.accept(accepted.until_unix_ms.filter(|ms| *ms <= wall_ms), &|at, offset| {
                 !accepted.records.is_empty() && place(at, offset).is_some_and(is_accepted)
             });
             let found = |(verdict, at, offset, count)| {
                 place(at, offset).map(|(record, topic_id)| FoundRecord { verdict, record, topic_id, count })
             };
-            status.findings = ledger.findings(LISTED_FINDINGS).into_iter().filter_map(found).collect();
-            status.missing = ledger.total(FindingVerdict::Missing);
-            status.extra = ledger.total(FindingVerdict::Extra);
-            status.unverified = ledger.total(FindingVerdict::Unverified);
-            status.since_unix_ms = ledger.since_ms;
-            status.passed = ledger.passed;
-            status.unchecked = ledger.unchecked;
+            *status = AuditStatus {
+                since_unix_ms: ledger.since_ms,
+                passed: ledger.passed,
+                missing: ledger.total(FindingVerdict::Missing),
+                extra: ledger.total(FindingVerdict::Extra),
+                unverified: ledger.total(FindingVerdict::Unverified),
+                unchecked: ledger.unchecked,
+                findings: ledger.findings(LISTED_FINDINGS).into_iter().filter_map(found).collect(),
+                found_unix_ms: ledger.found_ms,
+                last_found: last_found(&partitions),
+                ..std::mem::take(status)
+            };
             if !ledger.has_pairs && ledger.has_results && status.missing > 0 && status.extra > 0 {
                 status.unverified += std::mem::take(&mut status.missing) + std::mem::take(&mut status.extra);
                 status.findings.iter_mut().for_each(|finding| finding.verdict = FindingVerdict::Unverified);
@@ -251,6 +273,17 @@ impl RuleWatch {
         };
         status.why = why;
     }
+}
+
+fn last_found(partitions: &[LedgerPartition]) -> LastFoundOffsets {
+    let mut all = LastFoundOffsets::new();
+    for one in partitions {
+        let Some((offset, index)) = one.last_found.zip(usize::try_from(one.index).ok()) else { continue };
+        let offsets = all.entry(one.topic_id.clone()).or_default();
+        offsets.resize(offsets.len().max(index + 1), -1);
+        offsets.get_mut(index).into_iter().for_each(|last| *last = offset.max(*last));
+    }
+    all
 }
 
 fn within_ms(rule: &AuditRule, ledger: &AuditLedger) -> i64 {
@@ -276,31 +309,36 @@ fn is_in_gap(one: &AuditedPartition, offset: Offset) -> bool {
     offset > one.log.start && one.unused.used_in(offset - 1..offset + 1) == 0
 }
 
-/// Returns the ledger for these partitions, or `None` if it has counted records that a deleted topic or a restore has taken back.
+/// Returns the ledger for these partitions, or `None` if it has counted records that a restore has taken back.
 fn fitted(ledger: &AuditLedger, all: &[AuditedPartition]) -> Option<AuditLedger> {
     let index: SortedMap<_, usize> = all.iter().map(|one| (one.side, &one.topic_id, one.name.index)).zip(0..).collect();
     let mut partitions: Vec<LedgerPartition> = all.iter().map(|one| kept(one, 0, 0)).collect();
     let mut new_index = Vec::new();
     for old in &ledger.partitions {
-        let at = *index.get(&(old.side, &old.topic_id, old.index))?;
-        all.get(at)
-            .filter(|one| old.position <= one.unused.next_offset(one.log.end) && !is_in_gap(one, old.position))?;
-        *partitions.get_mut(at)? = old.clone();
+        let at = index.get(&(old.side, &old.topic_id, old.index)).copied();
+        if let Some((one, new)) = at.and_then(|at| all.get(at).zip(partitions.get_mut(at))) {
+            if old.position > one.unused.next_offset(one.log.end) || is_in_gap(one, old.position) {
+                return None;
+            }
+            new.clone_from(old);
+        }
         new_index.push(at);
     }
     let mut ledger = ledger.clone();
-    ledger.widen(partitions, &new_index);
+    ledger.refit(partitions, &new_index);
     Some(ledger)
 }
 
 fn kept(one: &AuditedPartition, position: Offset, owed_from: Offset) -> LedgerPartition {
     LedgerPartition {
         side: one.side,
+        topic: one.name.topic.to_string(),
         topic_id: one.topic_id.clone(),
         index: one.name.index,
         position,
         owed_from,
         safe_from: 0,
+        last_found: None,
     }
 }
 
@@ -320,7 +358,7 @@ async fn first_ledger(
     };
     let offsets: i64 = all.iter().map(|one| one.unused.used_in(one.log.start..offset(one).unwrap_or(0))).sum();
     let is_whole = all.iter().all(|one| one.side == AuditSide::Inputs || one.unused.used_in(0..one.log.start) == 0);
-    if is_whole && offsets <= FIRST_ROUND_OFFSETS && accepted.until_unix_ms.is_none() {
+    if is_whole && offsets <= SEARCHED_OFFSETS && accepted.until_unix_ms.is_none() {
         let partitions = all.iter().map(|one| kept(one, one.log.start, offset(one).unwrap_or(one.log.end)));
         let mut ledger = AuditLedger::new(terms.random, partitions.collect());
         if all.iter().any(|one| one.unused.used_in(0..one.log.start) > 0) {
@@ -336,43 +374,33 @@ async fn first_ledger(
     Ok(ledger)
 }
 
-/// Returns `None` if the round has too much to read.
+/// Returns `None` if reading takes too long, or the sorter's files have no room.
 async fn tally_round(
     audit: &mut GroupAudit<'_>,
     all: &mut [AuditedPartition],
-    matching: &IdMatch,
-    ledger: &mut AuditLedger,
+    key: [u8; 16],
 ) -> Result<Option<TallySorter>, LineageError> {
-    let offsets = |all: &[AuditedPartition], end: fn(&AuditedPartition) -> Offset| -> i64 {
-        all.iter().map(|one| one.unused.used_in(one.read_from..end(one))).sum()
-    };
-    let mut tallies = TallySorter::keyed(&audit.reader.limits, ledger.key);
-    if offsets(all, |one| one.log.end) <= ROUND_OFFSETS {
-        match timeout(ROUND_TIME, audit.tally(all, matching, &mut tallies)).await {
-            // The sorter refuses what its files have no room for.
-            Err(_) | Ok(Err(LineageError::Unanswerable(_))) => {}
-            Ok(tallied) => return tallied.and_then(|()| refuse_unread(all)).map(|()| Some(tallies)),
-        }
+    let matching = audit.matching().map_err(LineageError::Unanswerable)?;
+    let mut tallies = TallySorter::keyed(&audit.reader.limits, key);
+    match timeout(ROUND_TIME, audit.tally(all, &matching, &mut tallies)).await {
+        Err(_) | Ok(Err(LineageError::Unanswerable(_))) => Ok(None),
+        Ok(tallied) => tallied.and_then(|()| refuse_unread(all)).map(|()| Some(tallies)),
     }
-    ledger.unchecked += offsets(all, |one| one.bounds.committed).unsigned_abs();
-    Ok(None)
 }
 
 /// Tells the ledger of the records that the round could not count under their ids.
 fn note_losses(all: &[AuditedPartition], ledger: &mut AuditLedger, is_read: bool, now_ms: i64) {
     for (at, one) in all.iter().enumerate() {
         let position = ledger.partitions.get(at).map_or(0, |kept| kept.position);
-        let deleted = one.unused.used_in(position..one.log.start.min(one.bounds.committed));
-        if deleted > FEW_OFFSETS {
-            ledger.unchecked += deleted.unsigned_abs();
-        }
+        let deleted = one.unused.used_in(position..one.log.start) + i64::from(one.hole_end > Some(position));
+        ledger.unchecked += deleted.unsigned_abs();
         ledger.has_plain_results |= one.side == AuditSide::Results && one.has_plain_records;
         let unidentified = one.unidentified.as_ref().filter(|_| is_read);
         let last = unidentified.and_then(|some| Some((some.due, some.last_due.as_ref()?.0)));
-        if let Some((count, offset)) = last {
+        if let Some((count, offset)) = last.filter(|(_, offset)| *offset >= position) {
             ledger.add_unverified(count, (at, offset), now_ms);
         }
-        if !is_read || deleted > 0 || one.hole_end.is_some() || unidentified.is_some() {
+        if !is_read || deleted > 0 || unidentified.is_some() && one.side == AuditSide::Inputs {
             ledger.lose(one.side);
         }
     }

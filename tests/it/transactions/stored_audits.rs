@@ -130,6 +130,44 @@ fn a_rule_on_old_logs_begins_with_the_input_that_arrives() {
 }
 
 #[test]
+fn an_acceptance_of_many_findings_hides_no_later_one_and_ends_with_its_rule() {
+    let (broker, mut client) = shop(|_| {});
+    told(&broker, &format!("group audit billing {RULE} --save"));
+    serve(&mut client, "a", "a");
+    let end = send(&mut client, "orders", &Vec::from_iter((0..61).map(|number| number.to_string())).join(" "));
+    assert_eq!(client.offset_commit("billing", &Member::default(), "orders", 0, end - 1), 0);
+    until("the findings", || status(&broker, "billing")["missing"] == 60);
+    told(&broker, "group audit billing --accept cancelled");
+    assert_eq!(client.offset_commit("billing", &Member::default(), "orders", 0, end), 0);
+    reaches(&broker, &json!({"missing": 1}), &["orders:0:61"]);
+    let copies = ask(broker.address(), "group audit billing --missing").stdout;
+    assert!(copies.lines().count() == 1 && copies.contains("\"60\""), "{copies}");
+    told(&broker, &format!("group audit billing {RULE} --expect some --save"));
+    until("the new rule's findings", || status(&broker, "billing")["missing"] == 61);
+}
+
+#[test]
+fn deleted_records_and_topics_neither_make_a_finding_nor_end_one() {
+    let (broker, mut client) = shop(|_| {});
+    assert_eq!(client.create_topic("dlq", 1), 0);
+    told(&broker, &format!("group audit billing {RULE} --results dlq --save"));
+    send(&mut client, "dlq", "b");
+    serve(&mut client, "a b c", "a");
+    reaches(&broker, &json!({"passed": 3}), &["orders:0:2"]);
+    assert_eq!(client.delete_topic("dlq"), 0);
+    reaches(&broker, &json!({"why": "there is no topic dlq"}), &["orders:0:2"]);
+    let end = send(&mut client, "orders", "d e");
+    send(&mut client, "payments", "d e");
+    assert_eq!(client.delete_records(2, "orders", 0, end).0, 0);
+    reaches(&broker, &json!({"unchecked": 2}), &["orders:0:2"]);
+    // An extra result takes longer to prove than those two would.
+    serve(&mut client, "f", "f");
+    reaches(&broker, &json!({"passed": 4}), &["orders:0:2"]);
+    serve(&mut client, "g", "g g");
+    reaches(&broker, &json!({"passed": 5}), &["orders:0:2", "payments:0:5"]);
+}
+
+#[test]
 fn what_cannot_be_counted_is_said() {
     for (rule, state, records) in [
         ("--match order_id --inputs orders --results dlq", "unverified", &["orders:0:1"][..]),

@@ -2851,12 +2851,12 @@ tests:
               console: /#/groups/dead
               runbook_url: docs/runbooks/groups.md#onceloggroupstopped
 
-  - name: "OncelogGroupMissesInput: an offset lies beyond the end for a moment, and another group is only slow"
+  - name: "OncelogGroupMissesInput: an offset lies beyond the end for a moment, and another group begins a replay"
     interval: 1m
     input_series:
       - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="copied",diagnosis="ahead"}'
         values: '_x5 1'
-      - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="late",diagnosis="slow"}'
+      - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="replay",diagnosis="expiring"}'
         values: '1x20'
     alert_rule_test:
       - alertname: OncelogGroupMissesInput

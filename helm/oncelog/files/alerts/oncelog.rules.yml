@@ -514,9 +514,13 @@ groups:
           console: '/#/groups/{{ $labels.group | urlquery | reReplaceAll "[+]" "%20" }}'
           runbook_url: docs/runbooks/groups.md#onceloggroupstopped
 
-      # A consumer soon jumps from such an offset, so one sample is enough.
+      # A consumer soon jumps from an offset outside its log, so one sample is enough. But every replay begins with records
+      # that are about to expire.
       - alert: OncelogGroupMissesInput
-        expr: deployment:oncelog_group_diagnosis:max3m{diagnosis=~"ahead|expiring|missed"} == 1
+        expr: |-
+          deployment:oncelog_group_diagnosis:max3m{diagnosis=~"ahead|missed"} == 1
+          or deployment:oncelog_group_diagnosis:max3m{diagnosis="expiring"}
+          and deployment:oncelog_group_diagnosis:max3m offset 15m == 1
         for: 1m
         labels:
           severity: warning

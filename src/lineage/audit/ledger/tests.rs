@@ -72,17 +72,25 @@ impl World {
         self.logs[0].extend(landed.map(|(_, id)| (id, RecordRole::Result)));
         let [results, inputs] = self.logs.each_ref().map(|log| log.len() as Offset);
         let ends = [(results, results), (self.committed as Offset, inputs)];
+        let has_older = ledger.needs_older_results(now_ms - WITHIN_MS);
         let mut tallies = Vec::new();
         for (partition, log) in self.logs.iter().enumerate() {
-            let read =
-                ledger.partitions[partition].position..if has_waiting { ends[partition].1 } else { ends[partition].0 };
+            let from = if has_older && partition == 0 { 0 } else { ledger.partitions[partition].position };
+            let read = from..if has_waiting { ends[partition].1 } else { ends[partition].0 };
             let new = (0..).zip(log).filter(|(offset, _)| read.contains(offset));
             tallies.extend(new.map(|(offset, (id, role))| (*id, *role, Tally { partition, offset, role: *role })));
         }
         tallies.sort();
         let Traits { expect, most_ids, .. } = traits;
-        let mut round =
-            ledger.begin_round(RoundTerms { expect, within_ms: WITHIN_MS, now_ms, ends: &ends, has_waiting, most_ids });
+        let mut round = ledger.begin_round(RoundTerms {
+            expect,
+            within_ms: WITHIN_MS,
+            now_ms,
+            ends: &ends,
+            has_waiting,
+            has_older,
+            most_ids,
+        });
         tallies.into_iter().for_each(|(id, _, tally)| round.add(id, tally));
         ledger = round.finish();
         assert!(ledger.ids.len() <= most_ids);
@@ -91,8 +99,16 @@ impl World {
 }
 
 fn new_ledger() -> AuditLedger {
-    let partition =
-        |side| LedgerPartition { side, topic_id: String::new(), index: 0, position: 0, owed_from: 0, safe_from: 0 };
+    let partition = |side| LedgerPartition {
+        side,
+        topic: String::new(),
+        topic_id: String::new(),
+        last_found: None,
+        index: 0,
+        position: 0,
+        owed_from: 0,
+        safe_from: 0,
+    };
     AuditLedger::new([0; 16], [AuditSide::Results, AuditSide::Inputs].map(partition).into())
 }
 
@@ -143,6 +159,8 @@ fn no_finding_is_false_and_with_room_none_is_left_out() {
         }
         let has_room = traits.stored_ids == ROOMY;
         assert!(!has_room || totals(&ledger) == [world.missing, world.extra], "seed {seed}, {traits:?}: {ledger:?}");
+        let is_honest = ledger.unchecked > 0 || totals(&ledger)[0] == world.missing;
+        assert!(is_honest, "seed {seed}, {traits:?}: a loss is passed over in silence");
         *found.entry(has_room).or_default() += totals(&ledger).iter().sum::<u64>();
     }
     assert!(found.values().all(|count| *count > 100), "too little is found: {found:?}");

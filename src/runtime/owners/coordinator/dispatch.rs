@@ -84,10 +84,7 @@ impl Coordinator {
             Command::DeleteTopics(keys) => self.delete_topics(to, keys, now, effects),
             Command::GrowTopics { specs, validate_only } => self.grow_topics(to, specs, *validate_only, effects),
             Command::StoreDeclarations(specs) => self.store_declarations(to, specs, effects),
-            Command::StoreAudit(checkpoint) => {
-                self.state.store_audit(checkpoint);
-                effects.reply(to, Reply::Done);
-            }
+            Command::StoreAudit(checkpoint) => effects.reply_result(to, self.state.store_audit(checkpoint)),
             Command::Reassign(reassignment) => self.reassign(to, reassignment, effects),
             Command::ChangeConfigs { resources, validate_only } => {
                 self.change_configs(to, resources, *validate_only, effects);

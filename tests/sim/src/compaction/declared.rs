@@ -40,11 +40,13 @@ impl Declared {
     /// The rule changes at every third start. The second checkpoint is for another rule, and must be ignored.
     fn store_audit(&self, harness: &mut Harness) {
         let keys = vec![(AuditConfigKey::Rule.of(RULE), ChangeConfigs::SET, Some(rule(self.sent)))];
-        let change = ChangeConfigs { kind: ResourceKind::GROUP, name: GROUP.to_owned(), change: ConfigChange::Keys(keys) };
+        let change =
+            ChangeConfigs { kind: ResourceKind::GROUP, name: GROUP.to_owned(), change: ConfigChange::Keys(keys) };
         harness.send(Command::ChangeConfigs { resources: vec![change], validate_only: false });
         for number in [self.sent, self.sent + 3] {
             let (status, ledger) = (String::new(), number.to_string());
-            let checkpoint = AuditCheckpoint { group: GROUP.into(), name: RULE.to_owned(), rule: rule(number), status, ledger };
+            let checkpoint =
+                AuditCheckpoint { group: GROUP.into(), name: RULE.to_owned(), rule: rule(number), status, ledger };
             harness.send(Command::StoreAudit(Box::new(checkpoint)));
         }
     }
@@ -69,7 +71,9 @@ impl Declared {
         let configs = harness.coordinator().group_configs(&GROUP.into());
         let stored_rule = configs.configs().get(&AuditConfigKey::Rule.of(RULE));
         match configs.audit_ledger(RULE).map(|text| text.parse().unwrap()) {
-            Some(number) => assert!(number >= stored && stored_rule == Some(&rule(number)), "P1: ledger {number} is wrong"),
+            Some(number) => {
+                assert!(number >= stored && stored_rule == Some(&rule(number)), "P1: ledger {number} is wrong")
+            }
             None => assert!(stored == 0 || stored_rule != Some(&rule(stored)), "P1: ledger {stored} is lost"),
         }
         stored > 0
