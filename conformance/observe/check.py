@@ -154,12 +154,13 @@ def has(family, label, metric):
 
 
 def unmatched(use, family):
+    """A rule exports only the state in which it is, so the workload does not show them all."""
     for label, how, value in use.matchers:
         if label in ("job", "instance"):
             continue
         if not has(family, label, use.metric):
             yield f"{use.metric} has no label {label}"
-        elif not value.startswith("$") and family.labels.get(label):
+        elif not value.startswith("$") and family.labels.get(label) and family.name != "oncelog_audit_state":
             wanted = value.split("|") if how in ("Re", "NotRe") else [value]
             for each in set(wanted) - family.labels[label]:
                 yield f"{use.metric} has no {label}={each}"

@@ -4,6 +4,7 @@ import subprocess
 
 from confluent_kafka import Producer, TopicPartition
 
+# isort: split
 import load
 from checks import until
 from service import Service

@@ -43,7 +43,8 @@ def transact(producer: Producer, consumer: Consumer, orders: list[Message]) -> N
     while True:
         producer.begin_transaction()
         serve(producer, orders)
-        producer.send_offsets_to_transaction(consumer.position(consumer.assignment()), consumer.consumer_group_metadata())
+        offsets = consumer.position(consumer.assignment())
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata())
         if random.random() < 0.9:
             producer.commit_transaction()
             return

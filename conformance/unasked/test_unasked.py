@@ -1,7 +1,7 @@
 """Runs services with stored audit rules beside a real Prometheus, which has the shipped rules at their real speed.
 
-Each incident must raise its alert in time, and the alert must end after the repair. Right services must raise no alert of
-an audit, through aborts, kills, rebalances, a backlog and retention. `-rP` shows the times.
+Each incident must raise its alert in time, and the alert must end after the repair. Right services must raise no
+alert of an audit, through aborts, kills, rebalances, a backlog and retention. `-rP` shows the times.
 
 --minutes N   how long the right services run
 """
@@ -185,7 +185,7 @@ def test_right_services(shop, pytestconfig):
         if time.monotonic() > end:
             break
         mishap()
-    past = 'max_over_time({__name__=~"ALERTS",alertname=~"OncelogAudit.*"}[1d]) or max_over_time(oncelog_audit_findings[1d]) > 0'
+    past = 'max_over_time(ALERTS{alertname=~"OncelogAudit.*"}[1d]) or max_over_time(oncelog_audit_findings[1d]) > 0'
     assert shop.prometheus.ask("query", query=past)["result"] == []
     for kind in FLAGS:
         print(kind, status := shop.status(kind))
