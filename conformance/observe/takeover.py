@@ -19,7 +19,7 @@ FACTOR = 6
 RATE = "10s"
 TIMEOUT_S = 120
 STALLED = "OncelogReadCommittedStalled"
-# `oncelog demo` aborts, fences and loses an order on purpose, a killed broker is down, and other processes use the disk.
+# `oncelog demo` aborts, fences and loses an order on purpose. A killed broker is down, and others use the disk.
 ALSO = {"OncelogDown", "OncelogTimeoutAborts", "OncelogAbortRatioHigh", "OncelogFencingStorm"}
 ALSO |= {"OncelogFencingPersistent", "OncelogDiskNearlyFull", "OncelogSyncSlow", "OncelogClusterConfirmsSlow"}
 ALSO |= {"OncelogAuditFinding"}
