@@ -26,7 +26,7 @@ def shop(stage: Stage, *settings: str) -> tuple[Service, Producer]:
 
 
 def finding(stage: Stage) -> None:
-    """A release drops one order, which is sent again. The next doubles a payment, which is accepted."""
+    """A release drops one order, which is sent again. The next drops another, which is accepted."""
     service, writer = shop(stage, f"group_configs={GROUP}:audit.rule.default={RULE}")
     results = load.producer(service.address, "billing-1", 60_000)
     reader = load.consumer(service.address, GROUP)
@@ -49,8 +49,9 @@ def finding(stage: Stage) -> None:
     mend = {"mend the service first": payments.clear}
     stage.follow(mend, cases=["Results are missing"], finds={"TOPIC": r"  (orders):"})
     stage.clears()
-    payments[b"0"] = 0
-    load.write(writer, "orders", 1)
+    payments[b"cancelled"] = 0
+    writer.produce("orders", b"order", b"cancelled")
+    writer.flush(20)
     stage.becomes("fires again", lambda state: state == "firing")
     stage.follow(mend, cases=["Nothing can be sent again"])
     stage.becomes("clears again", lambda state: state != "firing")
