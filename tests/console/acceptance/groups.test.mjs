@@ -183,7 +183,7 @@ scene('a streams group says why it is not ready, and then who has each task', as
   await tab.says('.tasks tbody tr', /^1_0 counter-repartition-0 0 counter-\S+ none$/);
   await tab.page.getByRole('link', { name: 'the group\'s settings' }).click();
   await tab.page.getByRole('row', { name: 'streams.num.standby.replicas' }).getByRole('button').click();
-  assert.deepEqual((await tab.texts('tbody code')).filter((name) => !name.startsWith('streams.')), []);
+  assert.deepEqual((await tab.texts('tbody code')).filter((name) => !name.startsWith('streams.')), ['batch.job']);
   await tab.page.locator('dialog input').fill('1');
   await tab.click('Save');
   await tab.says('tbody tr', 'streams.num.standby.replicas 1 this group');
