@@ -167,7 +167,7 @@ pub(super) async fn keeps_sessions(first: &mut Connection, second: &mut Connecti
 pub(super) async fn open(address: &Address, host: &Host, warnings: &Arc<Warnings>) -> Result<Connection, Failure> {
     let attempt = async |mode| {
         let socket = Watched { socket: dial(host).await?, has_moved: Arc::default() };
-        timeout(PATIENCE, negotiate(address, host, mode, socket, warnings)).await.map_err(|_| Failure::Silent)?
+        negotiate(address, host, mode, socket, warnings).await
     };
     let mode = if host.is_local_socket() { TlsMode::Never } else { address.tls.mode };
     match (attempt(mode).await, mode) {
@@ -201,7 +201,8 @@ async fn dial(host: &Host) -> Result<Box<dyn Socket>, Failure> {
     Err(failure)
 }
 
-/// Asks for TLS here and not in the library, so that the CAs are needed only if the server offers it.
+/// Asks for TLS here and not in the library, so that the CAs are needed only if the server offers it. The time in which they
+/// are read does not count as the server's silence.
 async fn negotiate(
     address: &Address,
     host: &Host,
@@ -215,7 +216,7 @@ async fn negotiate(
         TlsMode::Direct => b'S',
         TlsMode::IfOffered | TlsMode::Always => {
             socket.write_all(&SSL_REQUEST).await?;
-            socket.read_u8().await?
+            timeout(PATIENCE, socket.read_u8()).await.map_err(|_| Failure::Silent)??
         }
     };
     match answer {
@@ -243,7 +244,8 @@ where
     T: TlsConnect<Watched, Stream: Send + 'static>,
 {
     let has_moved = Arc::clone(&socket.has_moved);
-    let (client, mut connection) = login.connect_raw(socket, tls).await?;
+    let (client, mut connection) =
+        timeout(PATIENCE, login.connect_raw(socket, tls)).await.map_err(|_| Failure::Silent)??;
     let version = connection.parameter("server_version").and_then(|text| text.split(' ').next()).unwrap_or_default();
     let major = version.split(|c: char| !c.is_ascii_digit()).next().and_then(|major| major.parse::<u32>().ok());
     if major.ok_or(Failure::NotPostgres)? < OLDEST_SERVER {
