@@ -40,6 +40,7 @@ const STORED_IDS: usize = 32 << 10;
 const STORED_IDS_OF_A_RULE: usize = 2 << 10;
 /// A check that finds nothing new still stores its time this often.
 const STORE_EVERY_MS: i64 = 60_000;
+const NO_LEDGER: &str = "null";
 const WORK_SLICE: Duration = Duration::from_millis(5);
 const RESTS_PER_WORK: u32 = 4;
 
@@ -89,8 +90,10 @@ impl BrokerMonitor {
                 _ = stop.wait_for(|over| *over) => return,
             };
             let has_none = answered.as_ref().is_ok_and(Vec::is_empty);
-            if let Ok(groups) = answered {
-                checker.take_rules(groups);
+            match answered {
+                Ok(groups) => checker.take_rules(groups),
+                // An outage has its own warning, and the rules show how long they have not been checked.
+                Err(refusal) => tracing::debug!(%refusal, "the audit rules are not known yet, and are asked for again"),
             }
             if checker.rules.values().any(|rule| rule.is_due()) {
                 // The pass ends soon after a stop, and must not outlive the broker.
@@ -141,12 +144,11 @@ impl AuditChecker {
                     Some(rule) if rule.stored.accepted == stored.accepted => rule,
                     Some(rule) => WatchedRule { stored, due: Instant::now(), ..rule },
                     None => {
-                        let ledger = configs.audit_ledger(&stored.name);
+                        let ledger = configs.audit_ledger(&stored.name).unwrap_or(NO_LEDGER);
                         let watch =
                             RuleWatch::new(group.as_str(), &stored, ledger, self.monitor.broker.clock().wall_ms());
                         statuses.insert(key.clone(), watch.status().clone());
-                        let stored_ledger = ledger.unwrap_or_default().to_owned();
-                        WatchedRule { stored, watch, stored_ledger, due: Instant::now() }
+                        WatchedRule { stored, watch, stored_ledger: ledger.to_owned(), due: Instant::now() }
                     }
                 };
                 self.rules.insert(key, rule);
@@ -203,7 +205,7 @@ impl AuditChecker {
             Err(why) => {
                 // The check goes back to what is stored.
                 let now_ms = monitor.broker.clock().wall_ms();
-                rule.watch = RuleWatch::new(key.0.as_str(), &rule.stored, Some(&rule.stored_ledger), now_ms);
+                rule.watch = RuleWatch::new(key.0.as_str(), &rule.stored, &rule.stored_ledger, now_ms);
                 let before = monitor.audits.lock().get(&key).cloned().unwrap_or_default();
                 let state = if before.state == AuditState::Broken { before.state } else { AuditState::Failing };
                 AuditStatus { state, why: Some(why), ..before }
@@ -255,7 +257,7 @@ impl AuditChecker {
         terms: &WatchTerms<'_>,
     ) -> Result<(), String> {
         let status = rule.watch.status();
-        let ledger = rule.watch.checkpoint(terms);
+        let ledger = rule.watch.checkpoint(terms).unwrap_or_else(|| rule.stored_ledger.clone());
         let is_stored = |stored: &AuditStatus| {
             status.checked_unix_ms - stored.checked_unix_ms < STORE_EVERY_MS
                 && *stored == AuditStatus { checked_unix_ms: stored.checked_unix_ms, ..status.clone() }

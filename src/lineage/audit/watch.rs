@@ -67,12 +67,18 @@ struct RoundCut {
 }
 
 impl RuleWatch {
-    /// Goes on from what is stored. Without a ledger that this release can read, the check begins again.
-    pub fn new(group: &str, stored: &StoredAudit, ledger: Option<&str>, wall_ms: i64) -> Self {
+    /// Goes on from what is stored. With a ledger that this release cannot read, the check fails and keeps its findings.
+    pub fn new(group: &str, stored: &StoredAudit, ledger: &str, wall_ms: i64) -> Self {
+        let (rule, ledger) = match serde_json::from_str(ledger) {
+            Ok(ledger) => (stored.rule.parse(), ledger),
+            Err(_) => {
+                (Err("the check cannot read what it has stored, so delete the rule and store it again".into()), None)
+            }
+        };
         Self {
             group: group.to_owned(),
-            rule: stored.rule.parse(),
-            ledger: ledger.and_then(|text| serde_json::from_str(text).ok()),
+            rule,
+            ledger,
             status: stored.status.clone().unwrap_or(AuditStatus { checked_unix_ms: wall_ms, ..AuditStatus::default() }),
             cut: None,
             looked_ahead_ms: 0,
@@ -88,14 +94,10 @@ impl RuleWatch {
         self.cut.is_some()
     }
 
-    /// Returns the ledger as it is stored.
-    pub fn checkpoint(&self, terms: &WatchTerms<'_>) -> String {
-        let shrunk = self
-            .ledger
-            .as_ref()
-            .zip(self.rule.as_ref().ok())
-            .map(|(ledger, rule)| ledger.checkpoint(terms.stored_ids, rule.expect, within_ms(rule, ledger)));
-        serde_json::json!(shrunk).to_string()
+    /// Returns the ledger as it is stored, if the check has one.
+    pub fn checkpoint(&self, terms: &WatchTerms<'_>) -> Option<String> {
+        let (ledger, rule) = self.ledger.as_ref().zip(self.rule.as_ref().ok())?;
+        Some(serde_json::json!(ledger.checkpoint(terms.stored_ids, rule.expect, within_ms(rule, ledger))).to_string())
     }
 
     /// Begins a round, or goes on with one. A failure changes only the status.

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use oncelog_config::Config;
+use oncelog_engine::group::audits::{AuditCheckpoint, AuditStatus, StoredAudit};
 
 use crate::broker::TestBroker;
 use crate::commands::topic_and_group::{ask, told, told_json};
@@ -100,6 +101,28 @@ fn a_finding_shows_everywhere_and_ends_with_its_result_or_a_note() {
     told(&broker, "group audit billing --forget");
     assert!(!told(&broker, "group settings billing").contains("audit."));
     until("the series end", || !page(&broker.admin().to_string(), "/metrics").unwrap().contains("oncelog_audit_"));
+}
+
+#[test]
+fn a_ledger_that_cannot_be_read_keeps_the_findings_and_says_so() {
+    let (broker, mut client) = shop(|_| {});
+    told(&broker, &format!("group audit billing {RULE} --save"));
+    serve(&mut client, "alice bob", "alice");
+    reaches(&broker, &json!({"state": "broken"}), &["orders:0:1"]);
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let inside = &broker.running().broker;
+    let (group, configs) = runtime.block_on(inside.audited_groups()).unwrap().remove(0);
+    let StoredAudit { name, rule, status, .. } = StoredAudit::all_in(configs.configs()).remove(0);
+    let status = json!(AuditStatus { passed: 77, ..status.unwrap() }).to_string();
+    let checkpoint = AuditCheckpoint { group, name, rule, status, ledger: "[7]".to_owned() };
+    until("the check has met the ledger", || {
+        let stored = self::status(&broker, "billing");
+        if stored["passed"] != 77 {
+            runtime.block_on(inside.store_audit(checkpoint.clone())).unwrap();
+        }
+        stored["why"].as_str().is_some_and(|why| why.contains("cannot read what it has stored"))
+    });
+    reaches(&broker, &json!({"state": "broken", "passed": 77}), &["orders:0:1"]);
 }
 
 #[test]
