@@ -12,6 +12,7 @@
 //! | librdkafka | Tested 2.17.0 | None known | A transactional batch gets UNKNOWN_PRODUCER_ID instead of the fatal OUT_OF_ORDER_SEQUENCE_NUMBER | `broker/api/produce.rs` |
 //! | librdkafka | Tested 2.17.0 | None known | A batch that may be late is stored, and fails its transaction if another connection writes next | `broker/api/late.rs` |
 //! | franz-go | Tested 1.20.7, 1.22.6 | None known | Its batches are not suspected of being late, because it gives up none | `broker/api/late.rs` |
+//! | franz-go | Tested 1.22.3 | None known | An addition or an EndTxn that may be late gets CONCURRENT_TRANSACTIONS, which it repeats at once | `broker/api/late.rs` |
 //! | franz-go | Tested 1.22.3 | #358, #1426: intended | The log warns that the client will not read a recreated topic | `broker/api/refusal_log.rs` |
 //! | KafkaJS, Sarama, kafka-python | Tested 2.2.4, 1.45.2, 2.3.3 | None known | They name no software and send old versions. They wait for each response, and need not repeat a request that may be late. | `broker/api/late.rs` |
 //! | `@platformatic/kafka` | Tested 1.35.0; 2.20.0 does not need it | None known | It names no software and sends Fetch version 17. Under `read_committed` it gets no aborted batches. | `broker/api/fetch/open.rs` |

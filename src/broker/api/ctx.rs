@@ -243,6 +243,7 @@ impl Call {
 
     /// Returns the error code for a refusal in this API and version, without counting it.
     pub fn code(&self, refusal: Refusal) -> i16 {
+        let refusal = if refusal == Refusal::MayBeLate { super::late::refusal_for(self) } else { refusal };
         codes::code_for(self.api, self.version, refusal)
     }
 }

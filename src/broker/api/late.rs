@@ -2,7 +2,7 @@
 //! request its origin, and remembers, counts and logs the refusals.
 
 use oncelog_engine::Refusal;
-use oncelog_engine::quirks::batch_style;
+use oncelog_engine::quirks::{FRANZ_GO, batch_style};
 use oncelog_engine::txn::late::{ClientRetryStyle, RequestArrival, RequestFingerprint, RequestOrigin};
 use oncelog_runtime::messages::TxnSender;
 use oncelog_wire::Api;
@@ -32,6 +32,15 @@ fn must_reconnect(call: &Call) -> bool {
     (call.api, call.version) == (Api::AddPartitionsToTxn, 1)
         && style(call) == ClientRetryStyle::Serial
         && !call.peer.state.presence.resets()
+}
+
+/// Returns what a request that may be late is refused with. franz-go repeats it after 20 ms if the code is
+/// `CONCURRENT_TRANSACTIONS`. After the usual code it doubles its backoff, which a failover has already raised to seconds.
+#[cold]
+pub(super) fn refusal_for(call: &Call) -> Refusal {
+    let is_franz_go = call.peer.state.software.get().is_some_and(|(name, _)| name == FRANZ_GO);
+    let knows_code = matches!(call.api, Api::AddPartitionsToTxn | Api::AddOffsetsToTxn | Api::EndTxn);
+    if is_franz_go && knows_code { Refusal::ConcurrentTransactions } else { Refusal::MayBeLate }
 }
 
 /// Call this before the request's first wait.

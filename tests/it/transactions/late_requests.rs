@@ -5,8 +5,8 @@
 use kafka_protocol::messages::{ApiVersionsRequest, EndTxnRequest, EndTxnResponse, MetadataRequest};
 use kafka_protocol::protocol::Decodable;
 use oncelog_test_support::error_codes::{
-    COORDINATOR_LOAD_IN_PROGRESS, NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER, PRODUCER_FENCED,
-    TRANSACTION_ABORTABLE, UNKNOWN_PRODUCER_ID,
+    CONCURRENT_TRANSACTIONS, COORDINATOR_LOAD_IN_PROGRESS, NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER,
+    PRODUCER_FENCED, TRANSACTION_ABORTABLE, UNKNOWN_PRODUCER_ID,
 };
 
 use crate::broker::TestBroker;
@@ -288,6 +288,19 @@ fn a_batch_that_was_given_up_with_its_connection_fills_no_gap() {
     producer.play(&mut third, &[End(false), AddPartitions], "");
     for late in [&mut first, &mut second, &mut broker.connect()] {
         assert_eq!(producer.send(late, Produce, "late"), NOT_ENOUGH_REPLICAS);
+    }
+}
+
+#[test]
+fn franz_go_gets_the_code_that_it_repeats_without_a_backoff() {
+    use Request::{AddOffsets, AddPartitions, End};
+    let broker = TestBroker::start();
+    for (id, request) in [("a", AddPartitions), ("b", AddOffsets), ("c", End(true))] {
+        let [mut older, mut newer] = [(); 2].map(|()| open(broker.connect(), "kgo"));
+        let mut producer = Producer::new(&mut newer, id, true);
+        producer.play(&mut newer, &[AddPartitions], "");
+        let codes = [(); 2].map(|()| producer.send(&mut older, request, ""));
+        assert_eq!(codes, [CONCURRENT_TRANSACTIONS, 0], "{request:?}");
     }
 }
 
