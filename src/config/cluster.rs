@@ -125,7 +125,7 @@ pub(super) fn resolve_tunnel(
 /// The port is no more exposed than the listeners are. On loopback other brokers may share the machine and want 9646 for
 /// something else. Any port will do there, because members learn it from the database.
 fn default_bind(config: &Config) -> HostPort {
-    let binds = || config.listeners.iter().map(|(_, listener)| &listener.bind);
+    let binds = || config.listeners.iter().flat_map(|(_, listener)| listener.binds()).map(|(_, bind)| bind);
     let internal = config.listener(&ListenerName::Internal).map(|listener| &listener.bind);
     let Some(reachable) = internal.into_iter().chain(binds()).find(|bind| !bind.is_loopback()) else {
         return HostPort::new(binds().next().map_or("127.0.0.1", |bind| &bind.host), 0);

@@ -89,7 +89,7 @@ pub use encoding::Utf8Reader;
 pub use flags::ConfigFlags;
 pub use kafka_names::KafkaProperty;
 pub use lifetimes::RetentionSettings;
-pub use listeners::{ListenerConfig, ListenerConfigs, ListenerName};
+pub use listeners::{ListenerConfig, ListenerConfigs, ListenerName, ProxyConfig};
 pub use memory::{AvailableMemory, MemoryLimitSource};
 pub use registry::SchemaRegistry;
 pub use secret::{Secret, hide_url_secrets};
@@ -170,7 +170,12 @@ impl Config {
             let at = HostPort::new(&listener.bind.host, *port);
             let secure = Some(listener.protocol()).filter(|protocol| *protocol != SecurityProtocol::Plaintext);
             let needs = secure.map(|protocol| format!(" and needs {}", protocol.as_str())).unwrap_or_default();
-            Some(format!("listener {at} ({}) advertises {advertised}{needs}", name.as_str()))
+            let proxy = listener.proxy.as_ref().map(|proxy| format!("; proxies connect to {}", proxy.bind));
+            Some(format!(
+                "listener {at} ({}) advertises {advertised}{needs}{}",
+                name.as_str(),
+                proxy.unwrap_or_default()
+            ))
         };
         bound.iter().filter_map(line).collect()
     }

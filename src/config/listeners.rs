@@ -1,6 +1,9 @@
 //! The listeners that Kafka clients connect to, and their advertised addresses.
 
+use std::net::IpAddr;
 use std::sync::Arc;
+
+use ipnet::IpNet;
 
 use oncelog_engine::{SortedMap, SortedSet};
 
@@ -29,9 +32,29 @@ pub struct ListenerConfig {
     pub max_connections: Option<usize>,
     /// It applies in addition to `net.max_connections_per_second`.
     pub max_connections_per_second: Option<i64>,
+    pub proxy: Option<ProxyConfig>,
+}
+
+/// A listener's second port, for proxies that name each client with the PROXY protocol.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ProxyConfig {
+    pub bind: HostPort,
+    pub sources: Vec<IpNet>,
+}
+
+impl ProxyConfig {
+    /// A port on `[::]` sees its IPv4 peers as mapped addresses. They count as IPv4.
+    pub fn trusts(&self, peer: IpAddr) -> bool {
+        self.sources.iter().any(|network| network.contains(&peer.to_canonical()))
+    }
 }
 
 impl ListenerConfig {
+    /// The addresses of its ports, each after the last word of its setting.
+    pub(super) fn binds(&self) -> impl Iterator<Item = (&'static str, &HostPort)> {
+        [("bind", &self.bind)].into_iter().chain(self.proxy.iter().map(|proxy| ("proxy_bind", &proxy.bind)))
+    }
+
     /// The `security.protocol` that its clients need.
     pub fn protocol(&self) -> SecurityProtocol {
         match (&self.tls, self.mechanisms.as_slice()) {
@@ -102,6 +125,7 @@ impl ListenerConfigs {
             max_reauth_ms: None,
             max_connections: None,
             max_connections_per_second: None,
+            proxy: None,
             bind: HostPort::new("127.0.0.1", 0),
             advertised: AdvertisedAddress { host: "localhost".to_owned(), port: None },
             tls: None,
@@ -166,8 +190,21 @@ pub(super) fn resolve(values: &Values, environment: &Environment) -> Result<List
         let listener = open.open(name);
         listener.bind = bind;
         listener.advertised = advertised;
+        listener.proxy = proxy(values, written)?;
     }
     Ok(open)
+}
+
+fn proxy(values: &Values, name: &str) -> Result<Option<ProxyConfig>, ConfigError> {
+    let [bind, sources] = ["bind", "sources"].map(|field| format!("listeners.{name}.proxy_{field}"));
+    match (values.get(&bind)?, values.get(&sources)?) {
+        (Some(bind), Some(sources)) => Ok(Some(ProxyConfig { bind, sources })),
+        (None, None) => Ok(None),
+        (Some(_), None) => Err(ConfigError(format!(
+            "{bind} lets a peer claim any address: write the networks of your proxies in {sources}"
+        ))),
+        (None, Some(_)) => Err(ConfigError(format!("{sources} has no effect: write {bind} as well"))),
+    }
 }
 
 /// Returns the default advertised host for a listener that binds a wildcard address.
@@ -190,8 +227,9 @@ fn without_bind(name: &ListenerName, field: &str) -> ConfigError {
 
 /// No two listeners may share an address, or the second could not open.
 pub(super) fn check_distinct(config: &Config) -> Result<(), ConfigError> {
-    let listeners =
-        config.listeners.iter().map(|(name, open)| (format!("listeners.{}.bind", name.as_str()), &open.bind));
+    let listeners = config.listeners.iter().flat_map(|(name, open)| {
+        open.binds().map(move |(field, bind)| (format!("listeners.{}.{field}", name.as_str()), bind))
+    });
     let mut all = listeners.chain([("admin.bind".to_owned(), &config.admin.bind)]).collect::<Vec<_>>();
     if let ConsoleBind::Required(bind) = &config.console.bind {
         all.push(("console.bind".to_owned(), bind));
@@ -221,7 +259,9 @@ pub(super) fn cover_pod_addresses(config: &mut Config, environment: &Environment
         ConsoleBind::IfFree(bind) | ConsoleBind::Required(bind) => Some(bind),
         ConsoleBind::Off => None,
     };
-    let listeners = config.listeners.iter_mut().map(|(_, listener)| &mut listener.bind);
+    let listeners = config.listeners.iter_mut().flat_map(|(_, listener)| {
+        [&mut listener.bind].into_iter().chain(listener.proxy.iter_mut().map(|proxy| &mut proxy.bind))
+    });
     let binds = listeners.chain([&mut config.admin.bind, &mut config.cluster.bind]).chain(console);
     binds.filter(|bind| bind.host == "0.0.0.0").for_each(|bind| bind.host = "::".to_owned());
 }

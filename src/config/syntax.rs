@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use figment::value::Value;
+use ipnet::IpNet;
 
 use super::secret::HIDDEN;
 use super::transactions::prefix_timeouts;
@@ -30,6 +31,7 @@ pub(super) enum Syntax {
     Names,
     CertificateHosts,
     AddressLimits,
+    Networks,
     PrefixTimeouts,
     Principals,
     Users,
@@ -75,6 +77,7 @@ impl Syntax {
             Self::Names => list(value, ',')?.join(","),
             Self::CertificateHosts => certificate_hosts(value)?.join(","),
             Self::AddressLimits => address_limits(value).and(list(value, ','))?.join(","),
+            Self::Networks => networks(value).and(list(value, ','))?.join(","),
             Self::PrefixTimeouts => prefix_timeouts(value).and(list(value, ','))?.join(","),
             Self::Principals => principals(value)?.join(";"),
             Self::Users => users::show(value)?,
@@ -99,6 +102,7 @@ impl Syntax {
             Self::Names => "names with commas between them",
             Self::CertificateHosts => "host names or IP addresses, such as kafka,10.0.0.7",
             Self::AddressLimits => "addresses or host names with their limits, such as 10.0.0.7:500,[::1]:50,etl:9",
+            Self::Networks => "IP addresses or CIDR ranges, such as 10.0.0.7,10.1.0.0/16",
             Self::PrefixTimeouts => "prefixes with their milliseconds, such as flink-:3600000,etl:1800000",
             Self::Principals => "principals with semicolons between them, such as User:admin;User:CN=ops",
             Self::Users => "NAME:PASSWORD for each user, as a list or with commas between them",
@@ -175,6 +179,15 @@ pub(super) fn address_limits(value: &Value) -> Result<Vec<(String, usize)>, Stri
         Some((host, limit.trim().parse().ok()?))
     };
     list(value, ',')?.iter().map(|item| limit(item).ok_or_else(|| format!("{item:?} is not ADDRESS:LIMIT"))).collect()
+}
+
+pub(super) fn networks(value: &Value) -> Result<Vec<IpNet>, String> {
+    let network = |item: &String| {
+        let parsed = item.parse().or_else(|_| item.parse::<IpAddr>().map(IpNet::from));
+        parsed.map_err(|_| format!("{item:?} is not a network"))
+    };
+    let all = list(value, ',')?;
+    if all.is_empty() { Err("it is empty".to_owned()) } else { all.iter().map(network).collect() }
 }
 
 pub(super) fn principals(value: &Value) -> Result<Vec<String>, String> {

@@ -155,12 +155,14 @@ const fn named(key: &'static str, accepts: Accepts, description: &'static str) -
 }
 
 /// The settings of a listener that the user named, as `listeners.NAME.KEY`.
-static NAMED_LISTENER: [Setting; 5] = [
+static NAMED_LISTENER: [Setting; 7] = [
     named("bind", Accepts::Address, "bind address of this listener"),
     named("advertised", Accepts::Advertised, "advertised address of this listener"),
     named("protocol", Accepts::Parsed(Syntax::Protocol), "security protocol of this listener"),
     named("max_connections", count("connections", 1, 1_000_000), "maximum number of connections on this listener"),
     named("max_connections_per_second", count("connections", 1, 1 << 31), "rate at which this listener accepts them"),
+    named("proxy_bind", Accepts::Address, "bind address of this listener's port for the PROXY protocol"),
+    named("proxy_sources", Accepts::Parsed(Syntax::Networks), "networks that may connect to that port"),
 ];
 
 /// The settings that a listener may override as `listeners.NAME.KEY`.

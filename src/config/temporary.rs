@@ -44,5 +44,6 @@ fn names_data(given: &Entry) -> bool {
 
 fn is_replaced(given: &Entry) -> bool {
     let is_bind = given.key.ends_with(".bind") && given.value.as_str() != Some(console::OFF);
-    is_bind || names_data(given) || given.key.ends_with(".advertised") || given.key == "faults.enabled"
+    let is_proxy = given.key.starts_with("listeners.") && given.key.contains(".proxy_");
+    is_bind || is_proxy || names_data(given) || given.key.ends_with(".advertised") || given.key == "faults.enabled"
 }

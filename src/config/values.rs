@@ -89,6 +89,7 @@ from_value! {
     String | PathBuf => |value| value.as_str().map(Self::from),
     Vec<String> => |value| syntax::list(value, ',').ok(),
     Vec<(String, usize)> => |value| syntax::address_limits(value).ok(),
+    Vec<ipnet::IpNet> => |value| syntax::networks(value).ok(),
     Vec<super::IdPrefixTimeout> => |value| super::transactions::prefix_timeouts(value).ok(),
     HostPort => |value| value.as_str()?.parse().ok(),
     ConsoleBind => |value| Some(HostPort::from_value(value).map_or(Self::Off, Self::IfFree)),

@@ -141,7 +141,7 @@ labels! {
     ConnectionRefusal {
         /// The TLS handshake failed.
         Tls = "tls",
-        /// The client did not follow the listener's SASL protocol.
+        /// The client did not follow the listener's SASL or PROXY protocol.
         Protocol = "protocol",
         /// Its credential was refused.
         Credentials = "credentials",

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use oncelog_broker::api::service::RequestService;
-use oncelog_broker::net::{ListenerSecurity, NetLimits, NetworkState};
+use oncelog_broker::net::{ListenerPorts, ListenerSecurity, NetLimits, NetworkState};
 use oncelog_config::{Config, ListenerName};
 use oncelog_http::admin::BrokerOps;
 use oncelog_metrics::Metrics;
@@ -81,7 +81,7 @@ impl Serving {
 
     pub(super) fn serve_listeners(
         &mut self,
-        listeners: Vec<(ListenerName, TcpListener)>,
+        listeners: Vec<(ListenerName, ListenerPorts)>,
         security: Vec<ListenerSecurity>,
         network: &Arc<NetworkState>,
     ) {

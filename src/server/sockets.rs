@@ -6,7 +6,8 @@ use procfs::net::{TcpState, tcp, tcp6};
 use procfs::process::{FDTarget, all_processes};
 use tokio::net::{TcpListener, TcpSocket};
 
-use oncelog_config::{Config, HostPort, ListenerName};
+use oncelog_broker::net::ListenerPorts;
+use oncelog_config::{Config, HostPort, ListenerName, ProxyConfig};
 use oncelog_store::dir_lock::HolderProcess;
 
 use super::StartError;
@@ -20,8 +21,14 @@ pub(super) struct BoundSockets {
 
 /// Those that a cluster's broker opens only once it can serve clients.
 pub(super) struct ClientSockets {
-    listeners: Vec<(ListenerName, TcpSocket)>,
+    listeners: Vec<ListenerSockets>,
     console: Option<ConsolePort>,
+}
+
+struct ListenerSockets {
+    name: ListenerName,
+    direct: TcpSocket,
+    proxy: Option<(TcpSocket, ProxyConfig)>,
 }
 
 const BACKLOG: u32 = 1024;
@@ -37,7 +44,7 @@ pub(super) struct OpenPorts {
 }
 
 pub(super) struct ClientPorts {
-    pub(super) listeners: Vec<(ListenerName, TcpListener)>,
+    pub(super) listeners: Vec<(ListenerName, ListenerPorts)>,
     pub(super) console: Option<(TcpListener, SocketAddr)>,
 }
 
@@ -59,9 +66,13 @@ impl BoundSockets {
     pub(super) fn bind(config: &Config) -> Result<Self, StartError> {
         let mut listeners = Vec::new();
         for (name, listener) in config.listeners.iter() {
-            let socket = bind(&format!("listeners.{}.bind", name.as_str()), &listener.bind)?;
-            limit_send_buffer(&socket, config.memory.limit_bytes);
-            listeners.push((name.clone(), socket));
+            let bound = |field: &str, at: &HostPort| {
+                let socket = bind(&format!("listeners.{}.{field}", name.as_str()), at);
+                socket.inspect(|socket| limit_send_buffer(socket, config.memory.limit_bytes))
+            };
+            let direct = bound("bind", &listener.bind)?;
+            let proxy = listener.proxy.clone().map(|proxy| bound("proxy_bind", &proxy.bind).map(|it| (it, proxy)));
+            listeners.push(ListenerSockets { name: name.clone(), direct, proxy: proxy.transpose()? });
         }
         let admin = bind("admin.bind", &config.admin.bind)?;
         Ok(Self { clients: ClientSockets { listeners, console: ConsolePort::bind(&config.console)? }, admin })
@@ -85,7 +96,7 @@ impl ClientSockets {
 
     /// Returns the address that each listener is bound to.
     pub(super) fn addresses(&self) -> Result<Vec<(ListenerName, SocketAddr)>, StartError> {
-        let address = |(name, socket): &(ListenerName, TcpSocket)| match socket.local_addr() {
+        let address = |ListenerSockets { name, direct, .. }: &ListenerSockets| match direct.local_addr() {
             Ok(at) => Ok((name.clone(), at)),
             Err(error) => Err(StartError(format!("{}: {error}", name.as_str()))),
         };
@@ -94,8 +105,10 @@ impl ClientSockets {
 
     pub(super) fn listen(self) -> Result<ClientPorts, StartError> {
         let mut listeners = Vec::new();
-        for (name, socket) in self.listeners {
-            listeners.push((name, socket.listen(BACKLOG).map_err(cannot_listen)?));
+        for ListenerSockets { name, direct, proxy } in self.listeners {
+            let proxy = proxy.map(|(socket, config)| socket.listen(BACKLOG).map(|port| (port, config)));
+            let proxy = proxy.transpose().map_err(cannot_listen)?;
+            listeners.push((name, ListenerPorts::new(direct.listen(BACKLOG).map_err(cannot_listen)?, proxy)));
         }
         Ok(ClientPorts { listeners, console: self.console.map(ConsolePort::listen).transpose()?.flatten() })
     }
@@ -198,8 +211,7 @@ mod tests {
         config.admin.bind = any_port.clone();
         config.console.bind = oncelog_config::ConsoleBind::Required(any_port.clone());
         config.cluster.bind = any_port;
-        let mut ports = BoundSockets::bind(&config).unwrap().listen().unwrap();
-        let (_, for_clients) = ports.clients.listeners.remove(0);
+        let for_clients = BoundSockets::bind(&config).unwrap().clients.listeners.remove(0).direct.listen(1).unwrap();
         for (port, listener) in [("listeners", for_clients), ("cluster.bind", listen_for_tunnels(&config).unwrap())] {
             let _peer = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
             let (accepted, _) = listener.accept().await.unwrap();

@@ -44,7 +44,7 @@ pub enum FrameError {
     Http,
     #[error("a TLS handshake on a listener without TLS; the client's security.protocol must be PLAINTEXT here")]
     Tls,
-    #[error("a PROXY protocol header; the load balancer in front must not send one")]
+    #[error("a PROXY protocol header; only a listener's proxy_bind takes one, so point the proxy to that port")]
     Proxy,
     #[error("a frame of negative length {0}")]
     Negative(i32),

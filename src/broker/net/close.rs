@@ -237,6 +237,10 @@ pub enum ConnectionDenial {
     Displaced,
     #[error("this address has {0} connections already (net.max_connections_per_ip)")]
     AddressLimit(usize),
+    #[error("this address is not among this listener's proxy_sources, so it may not use the port of proxy_bind")]
+    UnknownProxy,
+    #[error("no valid PROXY header has arrived on the port of proxy_bind; direct clients must use the port of bind")]
+    NoProxyHeader,
 }
 
 impl ConnectionDenial {
@@ -254,6 +258,8 @@ impl ConnectionDenial {
             Self::Expired | Self::UserDeleted => ("session_expired", ConnectionRefusal::Expired),
             Self::Timeout(_) => ("authentication_timeout", ConnectionRefusal::Timeout),
             Self::Displaced => ("displaced", ConnectionRefusal::Displaced),
+            Self::UnknownProxy => ("unknown_proxy", ConnectionRefusal::Protocol),
+            Self::NoProxyHeader => ("no_proxy_header", ConnectionRefusal::Protocol),
             Self::AddressLimit(_) => ("address_limit", ConnectionRefusal::AddressLimit),
         }
     }

@@ -11,6 +11,7 @@ use super::close::{CloseReason, ConnectionDenial, ConnectionLog};
 use super::connection;
 use super::limits::NetLimits;
 use super::observer::NetworkObserver;
+use super::ports::{ArrivedConnection, ListenerPorts};
 use super::responses::{ResponseWriter, Socket};
 use super::secured::{ListenerSecurity, PendingConnection};
 use crate::api::service::{ClientPeer, RequestService};
@@ -20,7 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::io::DuplexStream;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -149,7 +150,7 @@ impl NetworkState {
 /// Serves one listener until `shutdown` becomes true or its sender is dropped. Requests in flight then have
 /// [`NetLimits::drain`] to finish, and the function returns when every connection is closed.
 pub async fn serve(
-    listener: TcpListener,
+    mut ports: ListenerPorts,
     name: ListenerName,
     security: ListenerSecurity,
     net: Arc<NetworkState>,
@@ -167,7 +168,7 @@ pub async fn serve(
             biased;
             () = stopped(&mut shutdown) => break,
             never = reap => never,
-            accepted = accept(&listener, &name, &security, &net) => accepted,
+            accepted = accept(&mut ports, &name, &security, &net) => accepted,
         };
         match accepted {
             Ok(accepted) => {
@@ -185,7 +186,7 @@ pub async fn serve(
             }
         }
     }
-    drop(listener);
+    drop(ports);
     // Each connection enforces the drain timeout itself. The extra second catches one whose handler does not yield.
     let all_ended = async { while connections.join_next().await.is_some() {} };
     if tokio::time::timeout(net.limits.drain + Duration::from_secs(1), all_ended).await.is_err() {
@@ -221,21 +222,25 @@ enum ConnectionSlot {
 
 /// Accepts the next connection and waits for a slot for it. Meanwhile later ones wait in the kernel's backlog.
 async fn accept(
-    listener: &TcpListener,
+    ports: &mut ListenerPorts,
     name: &ListenerName,
     security: &ListenerSecurity,
     net: &NetworkState,
 ) -> io::Result<AcceptedConnection> {
     loop {
-        let (stream, address) = listener.accept().await?;
+        let ArrivedConnection { stream, address, tick, refusal } = ports.next(net).await?;
         let stream = net.register(stream)?;
         let peer = net.peer(&stream, address, name);
-        *peer.state.presence.liveness() = ConnectionLiveness::opened(net.service.take_tick());
+        *peer.state.presence.liveness() = ConnectionLiveness::opened(tick);
         let limit = net.limits.of_address(address.ip());
-        let Some(address_permit) = net.addresses.count(address.ip(), limit) else {
-            net.observer.opened(&peer);
-            net.closed(&peer, &ConnectionDenial::AddressLimit(limit).into());
-            continue;
+        let count = || net.addresses.count(address.ip(), limit).ok_or(ConnectionDenial::AddressLimit(limit).into());
+        let address_permit = match refusal.map_or_else(count, Err) {
+            Ok(permit) => permit,
+            Err(reason) => {
+                net.observer.opened(&peer);
+                net.closed(&peer, &reason);
+                continue;
+            }
         };
         net.pace(name).await;
         let slot = match security {

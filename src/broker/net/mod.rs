@@ -7,7 +7,7 @@
 //!    `budget`, and only then reads the rest.
 //! 3. `responses` passes each request to `api` and writes the responses in request order.
 //!
-//! `listener` accepts connections. With TLS or SASL, a connection holds a slot of `admission` while `secured` runs the
+//! `listener` accepts connections from its `ports`. With TLS or SASL, a connection holds a slot of `admission` while `secured` runs the
 //! TLS handshake and `login` the SASL exchange. With SASL, `session` then checks each request before it is read.
 //!
 //! In cluster mode, `following` stands in for `api` until the broker leads, and forwards requests through a `tunnel`.
@@ -22,6 +22,7 @@ mod listener;
 mod login;
 mod observer;
 mod pipeline;
+mod ports;
 mod requests;
 mod responses;
 mod secured;
@@ -34,6 +35,7 @@ pub use following::FollowerService;
 pub use limits::NetLimits;
 pub use listener::{NetworkState, serve};
 pub use observer::{NetworkObserver, NoopObserver};
+pub use ports::ListenerPorts;
 pub use secured::ListenerSecurity;
 pub use session::ListenerSasl;
 

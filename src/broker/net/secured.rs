@@ -14,6 +14,7 @@ use oncelog_config::SecurityProtocol;
 use oncelog_engine::access::Principal;
 use oncelog_metrics::{AuthenticationResult, CredentialKind};
 use oncelog_runtime::cluster::LoginMethod;
+use oncelog_wire::frame::{self, FrameError};
 
 use super::admission::LoginSlot;
 use super::close::{CloseReason, ConnectionDenial};
@@ -44,12 +45,18 @@ pub(super) struct PendingConnection<'a> {
 
 impl PendingConnection<'_> {
     /// Serves the connection until it closes. Returns `Err` if it closed before it was admitted.
-    pub(super) async fn run(mut self, read: OwnedReadHalf, socket: Socket) -> Result<CloseReason, CloseReason> {
+    pub(super) async fn run(mut self, mut read: OwnedReadHalf, socket: Socket) -> Result<CloseReason, CloseReason> {
         let ListenerSecurity { tls, sasl } = self.security;
-        let plain = tokio::io::join(read, socket.clone());
         let Some(acceptor) = tls else {
-            return self.serve(plain, Some(socket), Principal::anonymous()).await;
+            return self.serve(tokio::io::join(read, socket.clone()), Some(socket), Principal::anonymous()).await;
         };
+        // The handshake would only say that the client does not use TLS.
+        let mut first = [0; 4];
+        self.in_time(read.peek(&mut first)).await?.map_err(CloseReason::from_read_error)?;
+        if let Err(proxy @ FrameError::Proxy) = frame::length(first, &self.net.limits.frame) {
+            return Err(proxy.into());
+        }
+        let plain = tokio::io::join(read, socket);
         let protocol = sasl.as_ref().map_or(SecurityProtocol::Ssl, |sasl| sasl.protocol);
         let failed = |error: io::Error| {
             let is_refusal = error.kind() == io::ErrorKind::InvalidData;

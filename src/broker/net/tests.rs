@@ -91,9 +91,10 @@ impl Broker {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (stop, stopping) = watch::channel(false);
+        let ports = super::ListenerPorts::new(listener, None);
         #[expect(clippy::disallowed_methods, reason = "the listener runs beside the test")]
         let serving =
-            tokio::spawn(serve(listener, ListenerName::External, ListenerSecurity::default(), net.clone(), stopping));
+            tokio::spawn(serve(ports, ListenerName::External, ListenerSecurity::default(), net.clone(), stopping));
         Self { address, script, events, net, stop, serving }
     }
 

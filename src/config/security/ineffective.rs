@@ -101,7 +101,7 @@ fn is_given(values: &Values, entry: &Entry) -> bool {
 /// Whether other machines reach the external listener, and no setting says who may use it. Kafka's properties name a
 /// listener's protocol with its address.
 fn is_external_forgotten(config: &Config, values: &Values) -> bool {
-    config.listeners.get(&ListenerName::External).is_some_and(|open| !open.bind.is_loopback())
+    config.listeners.get(&ListenerName::External).is_some_and(|open| open.binds().any(|(_, bind)| !bind.is_loopback()))
         && values.entry("listeners.external.protocol").is_none()
         && !values.entry("listeners.external.bind").is_some_and(|entry| entry.origin.is_kafka_property())
         && values.given("acl.enabled").is_none()

@@ -25,7 +25,7 @@ use oncelog_auth::{plain, scram};
 use oncelog_clock::Clock;
 use oncelog_cluster::memory::{JournalFault, MemJournal};
 use oncelog_config::{
-    AdminAuth, Config, ConsoleBind, DeclaredAcl, DeclaredTopic, HostPort, ListenerName, Mechanism, Secret,
+    AdminAuth, Config, ConsoleBind, DeclaredAcl, DeclaredTopic, HostPort, ListenerName, Mechanism, ProxyConfig, Secret,
 };
 use oncelog_engine::access::{CredentialChange, ScramMechanism};
 use oncelog_runtime::audit::ChangeAuthor;
@@ -216,6 +216,21 @@ fn the_clients_of_a_follower_are_listed_once() {
         all.get("oncelog_client_connections{software=\"kgo\",version=\"1.2\"}").copied()
     };
     assert_eq!([leader.admin(), follower.admin].map(counted), [None, Some(1.0)]);
+}
+
+#[test]
+fn a_client_of_a_followers_proxy_port_keeps_its_address() {
+    let leader = leader(|_| {});
+    let bind = HostPort::new("127.0.0.1", free_port());
+    let proxy = ProxyConfig { bind: bind.clone(), sources: vec!["127.0.0.0/8".parse().unwrap()] };
+    let follower = follower_on(&leader, 2, leader.back_ends.connect(), |config| {
+        config.listeners.open(ListenerName::External).proxy = Some(proxy);
+    });
+    let mut client = Client::connect(bind.to_string().parse().unwrap());
+    client.send_bytes(b"PROXY TCP4 192.0.2.7 127.0.0.1 4711 9092\r\n");
+    assert_eq!(client.create_topic("t", 1), 0);
+    let is_listed = |list: &String| list.contains("192.0.2.7");
+    eventually("the follower's report", || page(&follower.admin.to_string(), "/v1/clients").filter(is_listed));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::FetchRequest;
 use oncelog_broker::api::{ApiHandlers, Ctx};
-use oncelog_broker::net::{ListenerSecurity, NetLimits, NetworkState, NoopObserver};
+use oncelog_broker::net::{ListenerPorts, ListenerSecurity, NetLimits, NetworkState, NoopObserver};
 use oncelog_clock::Clock;
 use oncelog_config::ListenerName;
 use oncelog_runtime::reading::log_reads::{BatchDelivery, BatchSelector};
@@ -346,7 +346,7 @@ fn a_reader_that_keeps_a_deleted_file_open_is_closed() {
     let mut client = Client::connect(listener.local_addr().unwrap());
     let (_stop, stopping) = tokio::sync::watch::channel(false);
     runtime.spawn(oncelog_broker::net::serve(
-        listener,
+        ListenerPorts::new(listener, None),
         ListenerName::External,
         ListenerSecurity::default(),
         edge,

@@ -9,6 +9,7 @@ mod http;
 mod id_limits;
 mod leaks;
 mod oauth;
+mod proxies;
 mod rights;
 mod sasl;
 mod stored;
