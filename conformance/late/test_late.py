@@ -4,6 +4,7 @@ It prints a table with the wrong runs of each client. Apache Kafka is the contro
 The tests `honest` hold nothing back, and their programs commit and abort at random.
 
 --short   plays only a sample on a single node
+--relay   puts HAProxy with the PROXY protocol between the proxy and the brokers
 """
 
 import asyncio
@@ -18,6 +19,7 @@ from late.proxy import HOST
 from late.targets import behind_proxy, staged
 from launch import ENVIRONMENT, Broker, Process, reserve_port
 from members import Cluster, Metrics
+from relay import take_ports
 
 each_client = pytest.mark.parametrize("client", CLIENTS, ids=str)
 HONEST_PROGRAMS, HONEST_TRANSACTIONS = 8, 60
@@ -56,20 +58,31 @@ def count_wrong(play, late_table):
 
 
 @pytest.fixture
-def node(program, client, tmp_path):
+def routes_to(pytestconfig, tmp_path):
+    def routes(brokers):
+        if pytestconfig.option.relay:
+            shell("packages haproxy")
+            take_ports(brokers, tmp_path)
+        return behind_proxy(brokers)
+
+    return routes
+
+
+@pytest.fixture
+def node(program, client, routes_to, tmp_path):
     broker = Broker([program], tmp_path / "broker", tmp_path / "broker.log", [f"transactions.version={client.version}"])
-    broker.routes = behind_proxy([broker])
+    broker.routes = routes_to([broker])
     broker.start()
     return broker
 
 
 @pytest.fixture
-def three_brokers(program, client, database, bucket, tmp_path):
+def three_brokers(program, client, database, bucket, routes_to, tmp_path):
     settings = [*database.settings(bucket), f"transactions.version={client.version}"]
     cluster = Cluster(program, tmp_path / "broker", settings, ENVIRONMENT)
     for member in cluster.members:
         member.settings.append(f"cluster.bind={HOST}:{reserve_port()}")
-    cluster.routes = behind_proxy(cluster.members)
+    cluster.routes = routes_to(cluster.members)
     cluster.start()
     return cluster
 

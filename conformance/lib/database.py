@@ -40,6 +40,13 @@ class Database(Process):
         else:
             self.run("initdb", "-D", "data", "-U", "oncelog", "-A", "trust", "--no-locale", "--no-sync")
 
+    def listen_also_on(self, ip: str) -> None:
+        """Lets the machines of that address's network in, from the next start on. The URL then leads there."""
+        self.command[self.command.index("-h") + 1] = f"127.0.0.1,{ip}"
+        self.url = f"postgres://oncelog@{ip}:{self.port}/postgres?sslmode=disable"
+        with (self.folder / "data/pg_hba.conf").open("a") as rules:
+            rules.write("host all all samenet trust\n")
+
     def run(self, *command: str, check: bool = True) -> subprocess.CompletedProcess[str]:
         words = [*AS_OWNER, *command]
         ended = subprocess.run(words, env=self.environment, cwd=self.folder, capture_output=True, text=True, timeout=60)

@@ -151,11 +151,13 @@ class Cluster:
         change.old.kill()
         return change
 
-    def hand_over(self) -> "Change":
+    def hand_over(self, to: Member | None = None) -> "Change":
         """Asks through a follower, and returns without waiting for the answer."""
         until("a follower is warm", lambda: len(self._warm_nodes()) > 1, TIMEOUT_S, POLL_S)
         through = max(self.followers(), key=Member.is_ready)
         command = [self.program, "cluster", "handover", "--admin", through.admin_address]
+        if to:
+            command += ["--to", str(to.node)]
         if through.credentials():
             command += ["--token-file", str(through.data / "admin.token")]
         environment = {name: value for name, value in os.environ.items() if not name.startswith("ONCELOG_")}

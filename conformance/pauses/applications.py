@@ -110,13 +110,13 @@ class Applications:
                 duplicates=report.duplicates(),
             )
 
-    def check(self, allowed=()):
-        """Fails with all that has gone wrong, except the kinds of harm that the event is `allowed` to do."""
+    def check(self, allowed=(), of_any_client=("loss",)):
+        """Fails with all that has gone wrong for a main client, except the harm that the event is `allowed` to do."""
         assert self.outcomes, "no pipeline was observed"
         findings = []
         for client, outcome in self.outcomes.items():
             for kind, harm in outcome.harm().items():
-                if kind == "loss" or (client in MAIN_CLIENTS and kind not in allowed):
+                if kind in of_any_client or (client in MAIN_CLIENTS and kind not in allowed):
                     findings.append(f"{client}: {harm}")
         if findings:
             pytest.fail("\n".join([*findings, f"The logs are in {self._folder}"]), pytrace=False)

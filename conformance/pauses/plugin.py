@@ -13,6 +13,7 @@ def pytest_addoption(parser):
     group = parser.getgroup("pauses")
     group.addoption("--clients", help="the libraries or pipelines to run, with commas between them")
     group.addoption("--short", action="store_true", help="play the short form, also of the suite late")
+    group.addoption("--relay", action="store_true", help="put HAProxy before the brokers, also in the suite late")
     group.addoption("--repeat", type=int, default=1, help="how often each event is played")
     group.addoption("--default-settings", action="store_true", help="give no client a listed setting")
     group.addoption("--client-logs", action="store_true", help="turn the clients' debug logs on")
@@ -56,10 +57,10 @@ def commands(pytestconfig, toolchains):
 
 
 @pytest.fixture
-def applications(request, program, commands, tmp_path, repetition):
+def applications(request, program, commands, tmp_path, repetition, route):
     running = Applications(program, commands, tmp_path, request.config.option, repetition)
     yield running
     running.end()
-    event = request.node.originalname.removeprefix("test_").replace("_", " ")
+    event = request.node.originalname.removeprefix("test_").replace("_", " ") + ", with the relay" * (route == "relay")
     for client, outcome in running.outcomes.items():
         OUTCOMES.setdefault(event, {}).setdefault(client, []).append(outcome)

@@ -29,7 +29,7 @@ func runFranz() {
 	})
 }
 
-// dialPatiently is the listed setting. Without it, franz-go gives up when its only broker refuses a connection.
+// dialPatiently is a listed setting. Without it, franz-go gives up when its only broker refuses a connection.
 func dialPatiently(ctx context.Context, network, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -53,7 +53,8 @@ func franzOptions(role string) []kgo.Opt {
 		kgo.WithLogger(kgo.BasicLogger(os.Stderr, level, func() string { return now() + " " + role + " " })),
 	}
 	if hasListedSettings {
-		options = append(options, kgo.Dialer(dialPatiently))
+		// The relay passes a reset on as a plain close, which franz-go takes for a wrong security protocol.
+		options = append(options, kgo.Dialer(dialPatiently), kgo.AlwaysRetryEOF())
 	}
 	return options
 }
