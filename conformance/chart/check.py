@@ -20,7 +20,7 @@ CHART = pathlib.Path("helm/oncelog")
 # The golden files stay the same from one release to the next.
 VERSION = re.search(r"(?m)^version: (.*)$", (CHART / "Chart.yaml").read_text())[1]
 GOLDEN = pathlib.Path("conformance/chart/golden")
-OLDEST, NEWEST = "1.28", "1.37"
+OLDEST, OLDEST_FOR_RELAY, NEWEST = "1.28", "1.34", "1.37"
 UPDATE = sys.argv[1:] == ["--update"]
 # The fields that the chart may use in custom resources, whose schemas are not available offline.
 SELECTOR = {"namespaceSelector": {"matchNames": None}, "selector": {"matchLabels": None}}
@@ -97,12 +97,16 @@ def keys_known(where, given, allowed):
                 keys_known(f"{where}.{key}", given[key], allowed[key])
 
 
-def valid(where, document):
+def oldest_for(given: dict[str, Any]) -> str:
+    return OLDEST_FOR_RELAY if given.get("relay", {}).get("enabled") else OLDEST
+
+
+def valid(where, document, oldest):
     kind = document["kind"]
     if kind in OPERATOR:
         keys_known(f"{where} {kind}.spec", document["spec"], OPERATOR[kind])
         return
-    for version in (OLDEST, NEWEST):
+    for version in (oldest, NEWEST):
         try:
             kubernetes_validate.validate(document, version, strict=True)
         except kubernetes_validate.ValidationError as error:
@@ -176,6 +180,11 @@ def together(where, objects):
     mounted(where, workload)
     startup_budget(where, pod["containers"][0]["startupProbe"])
     services = [d for d in documents if d["kind"] == "Service"]
+    for relay in (d["spec"]["template"] for d in documents if d["kind"] == "DaemonSet"):
+        restricted(where, relay["spec"])
+        services = [s for s in services if not matches(s["spec"]["selector"], relay["metadata"]["labels"])]
+        # A Pod needs no name for the port of the tunnel.
+        ports.add(9646)
     for service in services:
         lost = [p for p in service["spec"]["ports"] if p["targetPort"] not in ports]
         if lost or not selected(service, workload):
@@ -249,7 +258,7 @@ def taken(where, env, binary):
 def lint():
     runs = 0
     for path in sorted(CHART.glob("ci/*-values.yaml")):
-        for version in (OLDEST, NEWEST):
+        for version in (oldest_for(values(path)), NEWEST):
             report = helm.lint(CHART, values(path), strict=True, kube_version=f"v{version}.0")
             runs += 1
             for message in report["messages"]:
@@ -268,7 +277,7 @@ def rendered(chart):
         templates, notes = render(chart, values(path))
         for template, documents in templates.items():
             for document in documents:
-                valid(f"{name}, {template}:", document)
+                valid(f"{name}, {template}:", document, oldest_for(values(path)))
                 objects += 1
         env = together(name, templates)
         taken(name, env, binary)
@@ -322,6 +331,7 @@ OWN_FOLDER = {
     "extraVolumes": [{"name": "own", "emptyDir": {}}],
     "extraVolumeMounts": [{"name": "own", "mountPath": "/own"}],
 }
+RELAY = {"relay": {"enabled": True}}
 REFUSED = [
     ({"security": USERS | {"acl": {"superUsers": ["User:admin"]}}}, "set security.acl.enabled, to false if"),
     ({"security": USERS | TLS, "listeners": {"internal": {"protocol": "SSL"}}}, "no port asks for the passwords"),
@@ -331,6 +341,11 @@ REFUSED = [
     ({"security": {"metricsToken": {"existingSecret": "own"}}}, "metricsToken has no effect"),
     ({"config": {"sasl": {"oauth": {"jwks": "/keys", "audience": "kafka"}}}}, "set config.sasl.oauth.issuer"),
     ({"config": {"sasl": {"oauth": {"jwks": "/keys", "issuer": "idp"}}}}, "set config.sasl.oauth.audience"),
+    (RELAY, "relay.enabled needs cluster.enabled"),
+    (three() | RELAY | {"listeners": {"internal": {"advertised": "{pod_ip}"}}}, "pass the relay by"),
+    (three() | RELAY | {"security": {"acl": {"enabled": True}}}, "any Pod could pose as the relay"),
+    (three() | {"relay": {"enabled": True, "port": 9646}}, "cluster.port has port 9646 already: set relay.port"),
+    (three() | {"relay": {"enabled": True, "sources": ["pods"]}}, "sources"),
     ({"replicaCount": 3}, "replicaCount"),
     ({"job": {"args": ["leave"]}}, "job.args needs cluster.enabled"),
     (clustered() | {"job": {"args": ["export", "/claim/a"]}}, "export needs job.claim"),
@@ -712,6 +727,30 @@ def replicas_case(chart: helm.Chart, given: dict[str, Any], internal: str, exter
     return objects, notes
 
 
+def relay_case(chart: helm.Chart, replicas: int) -> object:
+    """Clients reach the relay at their usual addresses, and only the relay reaches the port for PROXY headers."""
+    objects, _ = render(chart, clustered() | RELAY | GUARDED | {"replicas": replicas})
+    where = f"the relay of {replicas} replicas"
+    env = together(where, objects)
+    taken(where, env, os.environ["BROKER_BIN"])
+    config, relay = objects["relay.yaml"][0]["data"]["haproxy.cfg"], objects["relay.yaml"][1]["spec"]
+    ports = {port["name"]: port["containerPort"] for port in relay["template"]["spec"]["containers"][0]["ports"]}
+    services = {it["metadata"]["name"]: it["spec"] for it in flat(objects) if it["kind"] == "Service"}
+    sections = {"orders-oncelog": "frontend bootstrap"} | {f"orders-oncelog-{n}": f"listen broker-{n}" for n in range(replicas)}
+    for name, section in sections.items():
+        port = ports[services[name]["ports"][0]["targetPort"]]
+        if services[name]["selector"] != relay["selector"]["matchLabels"] or f'{section}\n    bind "${{POD_IP}}:{port}"' not in config:
+            wrong(f"{where}: the Service {name} does not lead to its section")
+    for name, port in re.findall(r"(?m)^ +server \S+ ([^.]+)\S+:(\d+)", config):
+        if int(port) not in [it["port"] for it in services[name]["ports"]] or not selected({"spec": services[name]}, objects["statefulset.yaml"][0]):
+            wrong(f"{where}: {name}:{port} leads to no broker")
+    rules = [rule for it in flat(objects) if it["kind"] == "NetworkPolicy" for rule in it["spec"]["ingress"]]
+    senders = [rule["from"] for rule in rules if any(it["port"] in (9647, "kafka-proxy") for it in rule["ports"])]
+    if senders != [[{"podSelector": relay["selector"]}]] or env["ONCELOG_LISTENERS__INTERNAL__PROXY_BIND"] != "0.0.0.0:9647":
+        wrong(f"{where}: PROXY headers may come from {senders}")
+    return objects
+
+
 def racks(chart: helm.Chart) -> None:
     """A broker's rack is a value, or else a label of its Pod, unless the configuration has one."""
 
@@ -787,7 +826,7 @@ def reuse_values(chart):
         copy = pathlib.Path(temporary) / "oncelog"
         shutil.copytree(CHART, copy)
         older = values(copy / "values.yaml")
-        del older["console"], older["networkPolicy"]["console"], older["cluster"]
+        del older["console"], older["networkPolicy"]["console"], older["cluster"], older["relay"]
         del older["security"], older["test"]["user"], older["test"]["clientCertSecret"]
         del older["listeners"]["external"]["perPod"]
         for listener in older["listeners"].values():
@@ -806,6 +845,9 @@ def reuse_values(chart):
             for case in REPLICAS:
                 if replicas_case(chart, *case) != replicas_case(reused, *case):
                     wrong(f"{case[0]} gives something else with --reuse-values")
+            for replicas in (1, 3, 5):
+                if relay_case(chart, replicas) != relay_case(reused, replicas):
+                    wrong(f"the relay of {replicas} replicas is another with --reuse-values")
     shown("sets of several replicas, also with reused values", len(REPLICAS))
     shown("clusters, also with reused values", len(CLUSTERS))
     shown("kinds of security, also with reused values", len(SECURED))
@@ -847,7 +889,7 @@ def dashboards(chart: helm.Chart) -> None:
 def example_jobs() -> None:
     for name in ("audit", "backup"):
         *_, job = yaml.safe_load_all(pathlib.Path(f"examples/{name}-cronjob.yaml").read_text())
-        valid(f"the example {name}", job)
+        valid(f"the example {name}", job, OLDEST)
         restricted(f"the example {name}", job["spec"]["jobTemplate"]["spec"]["template"]["spec"])
 
 

@@ -38,6 +38,8 @@ GROUP = group(name={"type": "string", "pattern": "^[^=\\n]+$"}, configs={"type":
 LISTENER = group(
     max_connections={"type": "integer", "minimum": 1},
     max_connections_per_second={"type": "integer", "minimum": 1},
+    proxy_bind={"type": "string"},
+    proxy_sources={"type": ["string", "array"], "items": {"type": "string"}},
     sasl={"$ref": "#/properties/config/properties/sasl"},
     tls={"$ref": "#/properties/config/properties/tls"},
 )

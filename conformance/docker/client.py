@@ -5,8 +5,12 @@
     client.py read BOOTSTRAP TOPIC N      must be exactly these
     client.py loop BOOTSTRAP UNTIL        copies numbers from one topic to another, exactly once, until the file UNTIL is there;
                                           the broker may come and go meanwhile. Ends with what was copied, or exit code 1
+
+The variable CLIENT_SETTINGS may have a JSON object with further settings of librdkafka.
 """
 
+import json
+import os
 import pathlib
 import sys
 import threading
@@ -32,7 +36,7 @@ class CheckFailed(Exception):
 def at(bootstrap):
     # With its default, librdkafka 2.16 forgets its only broker while that restarts, and may then wait for the forgotten one
     # for ever, in send_offsets_to_transaction, whatever the timeout. Its log of connections that come and go is expected here.
-    return {"bootstrap.servers": bootstrap, "log_level": 0}
+    return {"bootstrap.servers": bootstrap, "log_level": 0} | json.loads(os.environ.get("CLIENT_SETTINGS", "{}"))
 
 
 def create(bootstrap, topic, partitions=3):

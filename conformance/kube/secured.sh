@@ -7,6 +7,7 @@ source conformance/lib/releases.sh
 
 as_admin=(--bootstrap "$bootstrap" --ca-file /run/oncelog/tls/ca.crt --user admin --password-file /run/oncelog/passwords/admin)
 
+# secured_values [MOST]: the certificate has the names of that many replicas.
 secured_values() {
     replicas=1
     if [ -n "$cluster" ]; then
@@ -22,7 +23,7 @@ security:
   users: {existingSecret: users}
   acl: {enabled: true, superUsers: ["User:admin"]}
 YAML
-    certificate "$replicas" >/dev/null 2>&1
+    certificate "${1:-$replicas}" >/dev/null 2>&1
     kubectl create secret generic users --from-literal "admin=$(openssl rand -hex 16)" >/dev/null
     secured=(-f "$work/values.yaml" --set security.tls.existingSecret=tls)
 }
@@ -95,7 +96,7 @@ works_secured() {
 }
 
 secured_release() {
-    secured_values
+    secured_values ""
     git archive "${releases[-1]}" helm/oncelog | tar -x -C "$work"
     timed "helm install of the last release's chart with $([ -n "$earlier_image" ] && echo its || echo this) broker" "$slow_ms" \
         change install "$release" "$work/helm/oncelog" "${secured[@]}" --set image.tag=check-earlier

@@ -3,7 +3,7 @@
 ## Image and names ---------------------------------------------------------------------------------------------------
 
 image:
-  # Your registry, such as registry.example.com/team. It applies to every Pod. A published chart names its own.
+  # Your registry, such as registry.example.com/team. It applies to oncelog's own image. A published chart names its own.
   registry: ""
   repository: oncelog
   # Defaults to the chart's appVersion.
@@ -265,6 +265,25 @@ cluster:
   cacheSize: 4Gi
   # With networkPolicy.enabled: egress rules for the database, the bucket and the service that hands out its keys.
   egress: []
+
+# HAProxy on every node, between the clients in this cluster and the brokers. If the leader's machine falls silent, they
+# go on after seconds instead of minutes. It needs cluster.enabled and Kubernetes 1.34. See README.md.
+relay:
+  enabled: false
+  # HAProxy 2.6 or later. image.registry does not apply to it.
+  image: docker.io/library/haproxy:3.2
+  # The brokers' port on which the relay names each client with the PROXY protocol.
+  port: 9647
+  # The Pods' networks, from which the brokers take that port's connections. The default is all private networks.
+  sources: []
+  resources:
+    requests:
+      cpu: 100m
+      memory: 64Mi
+    limits:
+      memory: 512Mi
+  # With a high priority, the relay also gets a place on a full node.
+  priorityClassName: ""
 
 # Renders a Job that runs `oncelog cluster ARGS` with the brokers' settings and Secrets. Use it with `helm template`, as
 # the README shows, and never in a release.

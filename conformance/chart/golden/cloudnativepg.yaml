@@ -97,6 +97,488 @@ spec:
       app.kubernetes.io/instance: orders
       app.kubernetes.io/name: oncelog
   unhealthyPodEvictionPolicy: AlwaysAllow
+# relay.yaml
+apiVersion: v1
+data:
+  haproxy.cfg: "global\n    fd-hard-limit 50000\n    nbthread 2\n    hard-stop-after 2s\n\n# A Service keeps its address,\
+    \ so an outage of DNS must not take it away.\nresolvers cluster\n    parse-resolv-conf\n    hold nx 1d\n    hold other\
+    \ 1d\n    hold refused 1d\n    hold timeout 1d\n    timeout resolve 5s\n\ndefaults\n    mode tcp\n    retries 30\n   \
+    \ option redispatch 1\n    timeout connect 300ms\n    timeout client 1d\n    timeout server 1d\n    option abortonclose\n\
+    \    default-server resolvers cluster init-addr libc,none\n\nfrontend health\n    mode http\n    bind \"${POD_IP}:8404\"\
+    \n    monitor-uri /\n\nbackend probes\n    option httpchk GET /livez\n    server broker-0 orders-oncelog-0-proxy.shop.svc.cluster.local:9644\
+    \ check inter 1s fastinter 100ms downinter 100ms fall 3 rise 1\n    server broker-1 orders-oncelog-1-proxy.shop.svc.cluster.local:9644\
+    \ check inter 1s fastinter 100ms downinter 100ms fall 3 rise 1\n    server broker-2 orders-oncelog-2-proxy.shop.svc.cluster.local:9644\
+    \ check inter 1s fastinter 100ms downinter 100ms fall 3 rise 1\n\n# It falls sooner and rises later than the other probe,\
+    \ so a Pod that takes PROXY headers gets no connection without one.\nbackend ready\n    option httpchk GET /readyz\n \
+    \   server broker-0 orders-oncelog-0-direct.shop.svc.cluster.local:9644 check inter 1s fall 1 rise 2\n    server broker-1\
+    \ orders-oncelog-1-direct.shop.svc.cluster.local:9644 check inter 1s fall 1 rise 2\n    server broker-2 orders-oncelog-2-direct.shop.svc.cluster.local:9644\
+    \ check inter 1s fall 1 rise 2\n\nfrontend bootstrap\n    bind \"${POD_IP}:9092\"\n    tcp-request connection reject if\
+    \ { nbsrv(broker-0) eq 0 }\n    use_backend broker-0 if { srv_is_up(ready/broker-0) }\n    use_backend broker-1 if { srv_is_up(ready/broker-1)\
+    \ }\n    use_backend broker-2 if { srv_is_up(ready/broker-2) }\n    default_backend broker-0\n\n# The first server that\
+    \ is up gets the connection. Those named direct serve until a Pod from before the relay is replaced.\nlisten broker-0\n\
+    \    bind \"${POD_IP}:10000\"\n    tcp-request connection reject if { nbsrv(broker-0) eq 0 }\n    server proxy-0 orders-oncelog-0-proxy.shop.svc.cluster.local:9647\
+    \ send-proxy-v2 track probes/broker-0 on-marked-down shutdown-sessions on-marked-up shutdown-backup-sessions\n    server\
+    \ direct-0 orders-oncelog-0-direct.shop.svc.cluster.local:9092 track ready/broker-0 backup\n    server proxy-1 orders-oncelog-1-proxy.shop.svc.cluster.local:9647\
+    \ send-proxy-v2 track probes/broker-1 on-marked-down shutdown-sessions backup\n    server direct-1 orders-oncelog-1-direct.shop.svc.cluster.local:9092\
+    \ track ready/broker-1 backup\n    server proxy-2 orders-oncelog-2-proxy.shop.svc.cluster.local:9647 send-proxy-v2 track\
+    \ probes/broker-2 on-marked-down shutdown-sessions backup\n    server direct-2 orders-oncelog-2-direct.shop.svc.cluster.local:9092\
+    \ track ready/broker-2 backup\n\n# The first server that is up gets the connection. Those named direct serve until a Pod\
+    \ from before the relay is replaced.\nlisten broker-1\n    bind \"${POD_IP}:10001\"\n    tcp-request connection reject\
+    \ if { nbsrv(broker-1) eq 0 }\n    server proxy-1 orders-oncelog-1-proxy.shop.svc.cluster.local:9647 send-proxy-v2 track\
+    \ probes/broker-1 on-marked-down shutdown-sessions on-marked-up shutdown-backup-sessions\n    server direct-1 orders-oncelog-1-direct.shop.svc.cluster.local:9092\
+    \ track ready/broker-1 backup\n    server proxy-2 orders-oncelog-2-proxy.shop.svc.cluster.local:9647 send-proxy-v2 track\
+    \ probes/broker-2 on-marked-down shutdown-sessions backup\n    server direct-2 orders-oncelog-2-direct.shop.svc.cluster.local:9092\
+    \ track ready/broker-2 backup\n    server proxy-0 orders-oncelog-0-proxy.shop.svc.cluster.local:9647 send-proxy-v2 track\
+    \ probes/broker-0 on-marked-down shutdown-sessions backup\n    server direct-0 orders-oncelog-0-direct.shop.svc.cluster.local:9092\
+    \ track ready/broker-0 backup\n\n# The first server that is up gets the connection. Those named direct serve until a Pod\
+    \ from before the relay is replaced.\nlisten broker-2\n    bind \"${POD_IP}:10002\"\n    tcp-request connection reject\
+    \ if { nbsrv(broker-2) eq 0 }\n    server proxy-2 orders-oncelog-2-proxy.shop.svc.cluster.local:9647 send-proxy-v2 track\
+    \ probes/broker-2 on-marked-down shutdown-sessions on-marked-up shutdown-backup-sessions\n    server direct-2 orders-oncelog-2-direct.shop.svc.cluster.local:9092\
+    \ track ready/broker-2 backup\n    server proxy-0 orders-oncelog-0-proxy.shop.svc.cluster.local:9647 send-proxy-v2 track\
+    \ probes/broker-0 on-marked-down shutdown-sessions backup\n    server direct-0 orders-oncelog-0-direct.shop.svc.cluster.local:9092\
+    \ track ready/broker-0 backup\n    server proxy-1 orders-oncelog-1-proxy.shop.svc.cluster.local:9647 send-proxy-v2 track\
+    \ probes/broker-1 on-marked-down shutdown-sessions backup\n    server direct-1 orders-oncelog-1-direct.shop.svc.cluster.local:9092\
+    \ track ready/broker-1 backup\n\n# The first Pod's Service leads here, and services.yaml says why it has this port.\n\
+    listen tunnel\n    bind \"${POD_IP}:9646\"\n    server own orders-oncelog-0-direct.shop.svc.cluster.local:9646\n"
+kind: ConfigMap
+metadata:
+  labels:
+    app.kubernetes.io/component: relay
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-relay
+  namespace: shop
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  labels:
+    app.kubernetes.io/component: relay
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-relay
+  namespace: shop
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: relay
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: oncelog
+  template:
+    metadata:
+      annotations:
+        checksum/config: fff54e7d59f32e5c81693a1d7bc6da837728edf44bb04f21165f6ada36386236
+      labels:
+        app.kubernetes.io/component: relay
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/name: oncelog
+    spec:
+      automountServiceAccountToken: false
+      containers:
+      - command:
+        - haproxy
+        - -W
+        - -db
+        - -f
+        - /etc/relay/haproxy.cfg
+        env:
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        image: docker.io/library/haproxy:3.2
+        imagePullPolicy: IfNotPresent
+        lifecycle:
+          preStop:
+            sleep:
+              seconds: 3
+        livenessProbe:
+          httpGet:
+            path: /
+            port: health
+          timeoutSeconds: 5
+        name: haproxy
+        ports:
+        - containerPort: 9092
+          name: kafka
+        - containerPort: 10000
+          name: broker-0
+        - containerPort: 10001
+          name: broker-1
+        - containerPort: 10002
+          name: broker-2
+        - containerPort: 9646
+          name: tunnel
+        - containerPort: 8404
+          name: health
+        readinessProbe:
+          httpGet:
+            path: /
+            port: health
+          initialDelaySeconds: 2
+          periodSeconds: 1
+          timeoutSeconds: 3
+        resources:
+          limits:
+            memory: 512Mi
+          requests:
+            cpu: 100m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /etc/relay
+          name: config
+          readOnly: true
+      enableServiceLinks: false
+      nodeSelector:
+        kubernetes.io/os: linux
+      securityContext:
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: orders-oncelog
+      terminationGracePeriodSeconds: 10
+      tolerations:
+      - operator: Exists
+      volumes:
+      - configMap:
+          name: orders-oncelog-relay
+        name: config
+  updateStrategy:
+    rollingUpdate:
+      maxSurge: 25%
+      maxUnavailable: 0
+    type: RollingUpdate
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-0-direct
+  namespace: shop
+spec:
+  ports:
+  - name: admin
+    port: 9644
+    targetPort: 9644
+  - name: kafka
+    port: 9092
+    targetPort: 9092
+  - name: proxy
+    port: 9647
+    targetPort: 9647
+  - name: tunnel
+    port: 9646
+    targetPort: 9646
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+    statefulset.kubernetes.io/pod-name: orders-oncelog-0
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-0-proxy
+  namespace: shop
+spec:
+  ports:
+  - name: admin
+    port: 9644
+    targetPort: 9644
+  - name: kafka
+    port: 9092
+    targetPort: 9092
+  - name: proxy
+    port: 9647
+    targetPort: 9647
+  - name: tunnel
+    port: 9646
+    targetPort: 9646
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+    oncelog.proxy-port: '9647'
+    statefulset.kubernetes.io/pod-name: orders-oncelog-0
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-1-direct
+  namespace: shop
+spec:
+  ports:
+  - name: admin
+    port: 9644
+    targetPort: 9644
+  - name: kafka
+    port: 9092
+    targetPort: 9092
+  - name: proxy
+    port: 9647
+    targetPort: 9647
+  - name: tunnel
+    port: 9646
+    targetPort: 9646
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+    statefulset.kubernetes.io/pod-name: orders-oncelog-1
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-1-proxy
+  namespace: shop
+spec:
+  ports:
+  - name: admin
+    port: 9644
+    targetPort: 9644
+  - name: kafka
+    port: 9092
+    targetPort: 9092
+  - name: proxy
+    port: 9647
+    targetPort: 9647
+  - name: tunnel
+    port: 9646
+    targetPort: 9646
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+    oncelog.proxy-port: '9647'
+    statefulset.kubernetes.io/pod-name: orders-oncelog-1
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-2-direct
+  namespace: shop
+spec:
+  ports:
+  - name: admin
+    port: 9644
+    targetPort: 9644
+  - name: kafka
+    port: 9092
+    targetPort: 9092
+  - name: proxy
+    port: 9647
+    targetPort: 9647
+  - name: tunnel
+    port: 9646
+    targetPort: 9646
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+    statefulset.kubernetes.io/pod-name: orders-oncelog-2
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-2-proxy
+  namespace: shop
+spec:
+  ports:
+  - name: admin
+    port: 9644
+    targetPort: 9644
+  - name: kafka
+    port: 9092
+    targetPort: 9092
+  - name: proxy
+    port: 9647
+    targetPort: 9647
+  - name: tunnel
+    port: 9646
+    targetPort: 9646
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: oncelog
+    oncelog.proxy-port: '9647'
+    statefulset.kubernetes.io/pod-name: orders-oncelog-2
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: relay
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-relay
+  namespace: shop
+spec:
+  egress:
+  - ports:
+    - port: 53
+      protocol: UDP
+    - port: 53
+      protocol: TCP
+  - ports:
+    - port: 9644
+      protocol: TCP
+    - port: 9092
+      protocol: TCP
+    - port: 9647
+      protocol: TCP
+    - port: 9646
+      protocol: TCP
+    to:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: broker
+          app.kubernetes.io/instance: orders
+          app.kubernetes.io/name: oncelog
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          orders-oncelog-client: 'true'
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: broker
+          app.kubernetes.io/instance: orders
+          app.kubernetes.io/name: oncelog
+    ports:
+    - port: 9092
+      protocol: TCP
+    - port: 10000
+      protocol: TCP
+    - port: 10001
+      protocol: TCP
+    - port: 10002
+      protocol: TCP
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: broker
+          app.kubernetes.io/instance: orders
+          app.kubernetes.io/name: oncelog
+    ports:
+    - port: 9646
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: relay
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: oncelog
+  policyTypes:
+  - Ingress
+  - Egress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-relayed
+  namespace: shop
+spec:
+  egress:
+  - to:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: relay
+          app.kubernetes.io/instance: orders
+          app.kubernetes.io/name: oncelog
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: relay
+          app.kubernetes.io/instance: orders
+          app.kubernetes.io/name: oncelog
+    ports:
+    - port: 9644
+      protocol: TCP
+    - port: 9092
+      protocol: TCP
+    - port: 9647
+      protocol: TCP
+    - port: 9646
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: broker
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: oncelog
+  policyTypes:
+  - Ingress
+  - Egress
 # serviceaccount.yaml
 apiVersion: v1
 automountServiceAccountToken: false
@@ -187,9 +669,10 @@ spec:
     port: 9092
     targetPort: kafka
   selector:
-    app.kubernetes.io/component: broker
+    app.kubernetes.io/component: relay
     app.kubernetes.io/instance: orders
     app.kubernetes.io/name: oncelog
+  trafficDistribution: PreferSameNode
 ---
 apiVersion: v1
 kind: Service
@@ -233,16 +716,15 @@ spec:
   ports:
   - name: kafka
     port: 9092
-    targetPort: kafka
+    targetPort: broker-0
   - name: tunnel
     port: 9646
-    targetPort: 9646
-  publishNotReadyAddresses: true
+    targetPort: tunnel
   selector:
-    app.kubernetes.io/component: broker
+    app.kubernetes.io/component: relay
     app.kubernetes.io/instance: orders
     app.kubernetes.io/name: oncelog
-    statefulset.kubernetes.io/pod-name: orders-oncelog-0
+  trafficDistribution: PreferSameNode
 ---
 apiVersion: v1
 kind: Service
@@ -260,16 +742,12 @@ spec:
   ports:
   - name: kafka
     port: 9092
-    targetPort: kafka
-  - name: tunnel
-    port: 9646
-    targetPort: 9646
-  publishNotReadyAddresses: true
+    targetPort: broker-1
   selector:
-    app.kubernetes.io/component: broker
+    app.kubernetes.io/component: relay
     app.kubernetes.io/instance: orders
     app.kubernetes.io/name: oncelog
-    statefulset.kubernetes.io/pod-name: orders-oncelog-1
+  trafficDistribution: PreferSameNode
 ---
 apiVersion: v1
 kind: Service
@@ -287,16 +765,12 @@ spec:
   ports:
   - name: kafka
     port: 9092
-    targetPort: kafka
-  - name: tunnel
-    port: 9646
-    targetPort: 9646
-  publishNotReadyAddresses: true
+    targetPort: broker-2
   selector:
-    app.kubernetes.io/component: broker
+    app.kubernetes.io/component: relay
     app.kubernetes.io/instance: orders
     app.kubernetes.io/name: oncelog
-    statefulset.kubernetes.io/pod-name: orders-oncelog-2
+  trafficDistribution: PreferSameNode
 # statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
@@ -327,6 +801,7 @@ spec:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
         app.kubernetes.io/name: oncelog
+        oncelog.proxy-port: '9647'
     spec:
       affinity:
         podAntiAffinity:
@@ -364,6 +839,10 @@ spec:
           value: 0.0.0.0:9092
         - name: ONCELOG_LISTENERS__INTERNAL__ADVERTISED
           value: '{pod_name}.shop.svc.cluster.local:9092'
+        - name: ONCELOG_LISTENERS__INTERNAL__PROXY_BIND
+          value: 0.0.0.0:9647
+        - name: ONCELOG_LISTENERS__INTERNAL__PROXY_SOURCES
+          value: 10.0.0.0/8,100.64.0.0/10,172.16.0.0/12,192.168.0.0/16,fc00::/7
         - name: ONCELOG_LISTENERS__EXTERNAL__BIND
           value: 127.0.0.1:9094
         - name: ONCELOG_ADMIN__BIND
@@ -415,6 +894,8 @@ spec:
           name: admin
         - containerPort: 9646
           name: tunnel
+        - containerPort: 9647
+          name: kafka-proxy
         readinessProbe:
           failureThreshold: 2
           httpGet:

@@ -1,5 +1,7 @@
-# Three brokers on the database of examples/cloudnativepg.yaml and on Amazon S3, with a NetworkPolicy.
+# Three brokers on the database of examples/cloudnativepg.yaml and on Amazon S3, with the relay and a NetworkPolicy.
 replicas: 3
+relay:
+  enabled: true
 cluster:
   enabled: true
   database:

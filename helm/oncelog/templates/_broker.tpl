@@ -55,6 +55,12 @@ DNS caches it, and in a rolling upgrade the new leader is a Pod that has just be
   value: 0.0.0.0:{{ .Values.listeners.internal.port }}
 - name: ONCELOG_LISTENERS__INTERNAL__ADVERTISED
   value: {{ include "oncelog.internalAdvertised" . | quote }}
+{{- with include "oncelog.relay" . | fromYaml }}
+- name: ONCELOG_LISTENERS__INTERNAL__PROXY_BIND
+  value: 0.0.0.0:{{ .port }}
+- name: ONCELOG_LISTENERS__INTERNAL__PROXY_SOURCES
+  value: {{ quote .sources }}
+{{- end }}
 {{- if .Values.listeners.external.enabled }}
 - name: ONCELOG_LISTENERS__EXTERNAL__BIND
   value: 0.0.0.0:{{ .Values.listeners.external.port }}
@@ -165,6 +171,9 @@ containers:
       - {name: admin, containerPort: {{ .Values.admin.port }}}
       {{- with $cluster.tunnelPort }}
       - {name: tunnel, containerPort: {{ . }}}
+      {{- end }}
+      {{- with include "oncelog.relay" . | fromYaml }}
+      - {name: kafka-proxy, containerPort: {{ .port }}}
       {{- end }}
       {{- $console := include "oncelog.console" . | fromYaml }}
       {{- if $console.service.enabled }}

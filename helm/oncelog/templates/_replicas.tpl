@@ -19,20 +19,26 @@
 {{/* The port on which followers reach the leader. The default is repeated here for `helm upgrade --reuse-values`. */}}
 {{- define "oncelog.tunnelPort" -}}
 {{- $port := dig "port" 9646 (.Values.cluster | default dict) | int -}}
-{{- $taken := dict "admin.port" .Values.admin.port "service.port" .Values.service.port -}}
-{{- range $name, $listener := .Values.listeners }}{{ $_ := set $taken (printf "listeners.%s.port" $name) $listener.port }}{{ end -}}
-{{- with include "oncelog.console" . | fromYaml }}{{ if .runs }}{{ $_ := set $taken "console.port" .port }}{{ end }}{{ end -}}
-{{- range $container := concat (.Values.extraContainers | default list) (.Values.extraInitContainers | default list) -}}
+{{- include "oncelog.mustBeFree" (dict "name" "cluster.port" "port" $port "root" . "taken" (dict "service.port" .Values.service.port)) -}}
+{{- $port -}}
+{{- end }}
+
+{{/* Fails if .port, the value of .name, is used in the Pod, or is among the values in .taken. */}}
+{{- define "oncelog.mustBeFree" -}}
+{{- $values := .root.Values -}}
+{{- $taken := set .taken "admin.port" $values.admin.port -}}
+{{- range $name, $listener := $values.listeners }}{{ $_ := set $taken (printf "listeners.%s.port" $name) $listener.port }}{{ end -}}
+{{- with include "oncelog.console" .root | fromYaml }}{{ if .runs }}{{ $_ := set $taken "console.port" .port }}{{ end }}{{ end -}}
+{{- range $container := concat ($values.extraContainers | default list) ($values.extraInitContainers | default list) -}}
   {{- range $container.ports -}}
-    {{- if and (eq (int .containerPort) $port) (eq (.protocol | default "TCP") "TCP") -}}
-      {{- $_ := set $taken (print "the container " $container.name) $port -}}
+    {{- if and (eq (int .containerPort) $.port) (eq (.protocol | default "TCP") "TCP") -}}
+      {{- $_ := set $taken (print "the container " $container.name) $.port -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}
 {{- range $name, $other := $taken -}}
-  {{- if eq (int $other) $port }}{{ fail (printf "%s has port %d already: set cluster.port to another one" $name $port) }}{{ end -}}
+  {{- if eq (int $other) $.port }}{{ fail (printf "%s has port %d already: set %s to another one" $name $.port $.name) }}{{ end -}}
 {{- end -}}
-{{- $port -}}
 {{- end }}
 
 {{/*

@@ -1,3 +1,5 @@
+{{- $relay := include "oncelog.relay" . | fromYaml }}
+{{- $tunnelPort := (include "oncelog.cluster" . | fromYaml).tunnelPort }}
 # Gives each Pod a stable DNS name that also resolves while the broker is not ready.
 apiVersion: v1
 kind: Service
@@ -27,12 +29,16 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
+  {{- if $relay }}
+  {{- include "oncelog.toRelay" $relay | nindent 2 }}
+  {{- else }}
   {{- if not (include "oncelog.several" .) }}
   # A broker with one damaged partition is not ready, but serves all others.
   publishNotReadyAddresses: true
   {{- end }}
   selector:
     {{- include "oncelog.selector" . | nindent 4 }}
+  {{- end }}
   ports:
     - {name: kafka, port: {{ .Values.service.port }}, targetPort: kafka}
 ---
@@ -52,9 +58,8 @@ spec:
     {{- include "oncelog.selector" . | nindent 4 }}
   ports:
     - {name: admin, port: {{ .Values.admin.port }}, targetPort: admin}
-{{- with (include "oncelog.cluster" . | fromYaml).tunnelPort }}
-{{- $tunnelPort := . }}
-{{- range $ordinal := until (int $.Values.replicas) }}
+{{- if or $tunnelPort $relay }}
+{{- range $ordinal := until (max 1 .Values.replicas | int) }}
 {{- $pod := printf "%s-%d" (include "oncelog.fullname" $) $ordinal }}
 ---
 # One broker's address. The leader must be reachable also while it is not ready, as with one damaged partition.
@@ -71,17 +76,25 @@ metadata:
     helm.sh/resource-policy: keep
   {{- end }}
 spec:
+  {{- if $relay }}
+  {{- include "oncelog.toRelay" $relay | nindent 2 }}
+  {{- else }}
   publishNotReadyAddresses: true
   selector:
     {{- include "oncelog.selector" $ | nindent 4 }}
     statefulset.kubernetes.io/pod-name: {{ $pod }}
+  {{- end }}
   ports:
-    - {name: kafka, port: {{ $.Values.service.port }}, targetPort: kafka}
+    - {name: kafka, port: {{ $.Values.service.port }}, targetPort: {{ if $relay }}broker-{{ $ordinal }}{{ else }}kafka{{ end }}}
     {{- /*
     When replicas rise from one, the first Pod leads until the others are ready. It has told them its host name, which is
     this Service's, and it has no name for the port.
     */}}
+    {{- if not $relay }}
     - {name: tunnel, port: {{ $tunnelPort }}, targetPort: {{ $tunnelPort }}}
+    {{- else if and $tunnelPort (eq $ordinal 0) }}
+    - {name: tunnel, port: {{ $tunnelPort }}, targetPort: tunnel}
+    {{- end }}
 {{- end }}
 {{- end }}
 {{- with .Values.listeners.external }}

@@ -21,6 +21,9 @@ spec:
       # The chart version is omitted so that a chart upgrade alone does not restart the Pod.
       labels:
         {{- include "oncelog.selector" . | nindent 8 }}
+        {{- with include "oncelog.relay" . | fromYaml }}
+        oncelog.proxy-port: {{ quote .port }}
+        {{- end }}
         {{- with .Values.podLabels }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
