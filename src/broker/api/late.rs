@@ -34,8 +34,8 @@ fn must_reconnect(call: &Call) -> bool {
         && !call.peer.state.presence.resets()
 }
 
-/// Returns what a request that may be late is refused with. franz-go repeats it after 20 ms if the code is
-/// `CONCURRENT_TRANSACTIONS`. After the usual code it doubles its backoff, which a failover has already raised to seconds.
+/// Returns what a request that may be late is refused with. After `CONCURRENT_TRANSACTIONS`, franz-go waits 20 ms, or
+/// half a second in a failover. After the usual code it doubles its backoff, which a failover has already raised to a second.
 #[cold]
 pub(super) fn refusal_for(call: &Call) -> Refusal {
     let is_franz_go = call.peer.state.software.get().is_some_and(|(name, _)| name == FRANZ_GO);
