@@ -21,6 +21,9 @@ pub(crate) fn run(program: &Path) {
         ("one rule", 1, "payments"),
         ("no rule", 0, ""),
         ("one rule", 1, "payments"),
+        ("no rule", 0, ""),
+        ("one rule", 1, "payments"),
+        ("100 rules", 100, "payments"),
         ("one rule, all missing", 1, "empty"),
         ("100 rules, all missing", 100, "empty"),
     ] {
@@ -71,6 +74,6 @@ fn measure(program: &Path, rules: i32, results: &str) -> String {
         (sum("process_cpu_seconds_total") - cpu_s) / seconds,
         peak_kib(server.pid()) >> 10,
         commits[commits.len() * 99 / 100],
-        sum("oncelog_audit_findings"),
+        sum("oncelog_audit_findings").abs(),
     )
 }
