@@ -28,7 +28,7 @@ class Relay(Process):
 
 
 def take_ports(brokers: Sequence[Broker], folder: Path) -> None:
-    """Starts a relay on the ports of brokers that have yet to start. It sends them PROXY headers, and probes nothing."""
+    """Starts a relay on the ports of brokers that have yet to start. It sends PROXY headers, and probes nothing."""
     text, _, _ = EXAMPLE.read_text().partition("\nbackend ")
     for broker in brokers:
         target = f"127.0.0.1:{reserve_port()}"
