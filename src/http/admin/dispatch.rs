@@ -52,7 +52,7 @@ async fn admit(
     gate.refuse_other_pages(&head.method, &head.headers)?;
     let identify = |purpose| gate.identify(&head.headers, remote, purpose);
     let reply = match target {
-        Target::Live => return Ok(health::live()),
+        Target::Live => return Ok(health::live(&state, head.uri.query())),
         // A probe without valid credentials learns the status, but not the reasons.
         Target::Ready => return Ok(health::ready(&state, identify(Purpose::Other).await.ok().as_ref())),
         Target::Metrics => {

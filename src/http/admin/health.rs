@@ -27,8 +27,16 @@ pub(crate) fn redacted(mut readiness: Readiness, caller: Option<&Caller>) -> Rea
     readiness
 }
 
-/// Liveness depends on nothing else, because a broker must not be restarted for not being ready.
-pub(super) fn live() -> FullResponse {
+/// Liveness depends on nothing else, because a broker must not be restarted for not being ready. A relay also asks whether
+/// the ports for clients have opened. They stay open while the broker waits for its database.
+pub(super) fn live(state: &AdminState, query: Option<&str>) -> FullResponse {
+    let is_listening = match state {
+        AdminState::Running(_) => true,
+        AdminState::Waiting { member, .. } => member.as_ref().is_some_and(|(membership, ..)| membership.view().is_open),
+    };
+    if query == Some("listening") && !is_listening {
+        return text(StatusCode::SERVICE_UNAVAILABLE, "alive, but the ports for clients are not open yet\n");
+    }
     text(StatusCode::OK, "alive\n")
 }
 

@@ -226,6 +226,9 @@ fn a_client_of_a_followers_proxy_port_keeps_its_address() {
     let follower = follower_on(&leader, 2, leader.back_ends.connect(), |config| {
         config.listeners.open(ListenerName::External).proxy = Some(proxy);
     });
+    for admin in [leader.admin(), follower.admin] {
+        assert!(page(&admin.to_string(), "/livez?listening").is_some());
+    }
     let mut client = Client::connect(bind.to_string().parse().unwrap());
     client.send_bytes(b"PROXY TCP4 192.0.2.7 127.0.0.1 4711 9092\r\n");
     assert_eq!(client.create_topic("t", 1), 0);

@@ -281,6 +281,7 @@ fn a_follower_keeps_its_ports_closed_until_the_leader_resigns() {
     let second = runtime.spawn(start(config, dependencies));
     let admin = format!("127.0.0.1:{admin}");
     eventually("an open port", || page(&admin, "/livez"));
+    assert_eq!(page(&admin, "/livez?listening"), None);
     eventually("following", || readiness_at(admin.parse().unwrap()).contains("following another broker").then_some(()));
     assert!(page(&admin, "/metrics").unwrap().contains("oncelog_cluster_leader 0"));
     assert!(Client::try_connect(([127, 0, 0, 1], port).into()).is_err());
