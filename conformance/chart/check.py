@@ -343,7 +343,7 @@ REFUSED = [
     ({"config": {"sasl": {"oauth": {"jwks": "/keys", "issuer": "idp"}}}}, "set config.sasl.oauth.audience"),
     (RELAY, "relay.enabled needs cluster.enabled"),
     (three() | RELAY | {"listeners": {"internal": {"advertised": "{pod_ip}"}}}, "pass the relay by"),
-    (three() | RELAY | {"security": {"acl": {"enabled": True}}}, "any Pod could pose as the relay"),
+    (three() | {"relay": {"enabled": True, "sources": ["10.0.0.0/8"]}, "security": {"acl": {"enabled": True}}}, "pose as the relay"),
     (three() | {"relay": {"enabled": True, "port": 9646}}, "cluster.port has port 9646 already: set relay.port"),
     (three() | {"relay": {"enabled": True, "sources": ["pods"]}}, "sources"),
     ({"replicaCount": 3}, "replicaCount"),
@@ -733,7 +733,9 @@ def relay_case(chart: helm.Chart, replicas: int) -> object:
     where = f"the relay of {replicas} replicas"
     env = together(where, objects)
     taken(where, env, os.environ["BROKER_BIN"])
-    config, relay = objects["relay.yaml"][0]["data"]["haproxy.cfg"], objects["relay.yaml"][1]["spec"]
+    config, relay = objects["relay.yaml"][1]["data"]["haproxy.cfg"], objects["relay.yaml"][2]["spec"]
+    if relay["template"]["spec"]["serviceAccountName"] != "orders-oncelog-relay":
+        wrong(f"{where} has the brokers' service account")
     ports = {port["name"]: port["containerPort"] for port in relay["template"]["spec"]["containers"][0]["ports"]}
     services = {it["metadata"]["name"]: it["spec"] for it in flat(objects) if it["kind"] == "Service"}
     sections = {"orders-oncelog": "frontend bootstrap"} | {f"orders-oncelog-{n}": f"listen broker-{n}" for n in range(replicas)}

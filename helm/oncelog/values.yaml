@@ -276,6 +276,8 @@ relay:
   port: 9647
   # The Pods' networks, from which the brokers take that port's connections. The default is all private networks.
   sources: []
+  # Allows ACLs without networkPolicy.enabled, although any Pod that reaches that port can claim any address.
+  openToAll: false
   resources:
     requests:
       cpu: 100m

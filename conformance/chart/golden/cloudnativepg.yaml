@@ -99,13 +99,27 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow
 # relay.yaml
 apiVersion: v1
+automountServiceAccountToken: false
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: relay
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-relay
+  namespace: shop
+---
+apiVersion: v1
 data:
   haproxy.cfg: "global\n    fd-hard-limit 50000\n    nbthread 2\n    hard-stop-after 2s\n\n# A Service keeps its address,\
     \ so an outage of DNS must not take it away.\nresolvers cluster\n    parse-resolv-conf\n    hold nx 1d\n    hold other\
     \ 1d\n    hold refused 1d\n    hold timeout 1d\n    timeout resolve 5s\n\ndefaults\n    mode tcp\n    retries 30\n   \
     \ option redispatch 1\n    timeout connect 300ms\n    timeout client 1d\n    timeout server 1d\n    option abortonclose\n\
     \    default-server resolvers cluster init-addr libc,none\n\nfrontend health\n    mode http\n    bind \"${POD_IP}:8404\"\
-    \n    monitor-uri /\n\nbackend probes\n    option httpchk GET /livez\n    server broker-0 orders-oncelog-0-proxy.shop.svc.cluster.local:9644\
+    \n    monitor-uri /\n\nbackend probes\n    option httpchk GET /livez?listening\n    server broker-0 orders-oncelog-0-proxy.shop.svc.cluster.local:9644\
     \ check inter 1s fastinter 100ms downinter 100ms fall 3 rise 1\n    server broker-1 orders-oncelog-1-proxy.shop.svc.cluster.local:9644\
     \ check inter 1s fastinter 100ms downinter 100ms fall 3 rise 1\n    server broker-2 orders-oncelog-2-proxy.shop.svc.cluster.local:9644\
     \ check inter 1s fastinter 100ms downinter 100ms fall 3 rise 1\n\n# It falls sooner and rises later than the other probe,\
@@ -173,7 +187,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/config: fff54e7d59f32e5c81693a1d7bc6da837728edf44bb04f21165f6ada36386236
+        checksum/config: 444d90ae0dd57d9ed6afb4db10f87ef86a7b88d4253e933127faf758501a4a24
       labels:
         app.kubernetes.io/component: relay
         app.kubernetes.io/instance: orders
@@ -249,7 +263,7 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
-      serviceAccountName: orders-oncelog
+      serviceAccountName: orders-oncelog-relay
       terminationGracePeriodSeconds: 10
       tolerations:
       - operator: Exists

@@ -11,8 +11,8 @@ The validated values of the relay as YAML, which is empty without one. Defaults 
 {{- if .Values.listeners.internal.advertised }}
   {{- fail "clients would pass the relay by: remove listeners.internal.advertised, or relay.enabled" }}
 {{- end }}
-{{- if and (dig "acl" "enabled" false (.Values.security | default dict)) (not (or .Values.networkPolicy.enabled $given.sources)) }}
-  {{- fail "any Pod could pose as the relay, and so claim the address that an ACL allows: set networkPolicy.enabled, or relay.sources if you guard relay.port yourself" }}
+{{- if and (dig "acl" "enabled" false (.Values.security | default dict)) (not (or .Values.networkPolicy.enabled $given.openToAll)) }}
+  {{- fail "any Pod could pose as the relay, and so claim the address that an ACL allows: set networkPolicy.enabled, or relay.openToAll if you guard relay.port yourself" }}
 {{- end }}
 {{- $port := $given.port | default 9647 | int }}
 {{- include "oncelog.mustBeFree" (dict "name" "relay.port" "port" $port "root" . "taken" (dict "cluster.port" (include "oncelog.tunnelPort" .))) }}
@@ -72,7 +72,7 @@ frontend health
     monitor-uri /
 
 backend probes
-    option httpchk GET /livez
+    option httpchk GET /livez?listening
     {{- range $ordinal, $host := $hosts }}
     server broker-{{ $ordinal }} {{ $host.proxy }}:{{ $.Values.admin.port }} check inter 1s fastinter 100ms downinter 100ms fall 3 rise 1{{ $tls }}
     {{- end }}

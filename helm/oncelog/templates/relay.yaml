@@ -4,6 +4,15 @@
 {{- $config := include "oncelog.relayConfig" $ }}
 {{- $brokers := dict "podSelector" (dict "matchLabels" (include "oncelog.selector" $ | fromYaml)) }}
 {{- $ports := dict "kafka" $.Values.listeners.internal.port "proxy" .port "admin" $.Values.admin.port "tunnel" (include "oncelog.tunnelPort" $) }}
+{{- if $.Values.serviceAccount.create }}
+# The brokers' account may stand for a cloud role that opens the bucket and the database.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- $metadata | nindent 2 }}
+automountServiceAccountToken: false
+---
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -31,7 +40,7 @@ spec:
       annotations:
         checksum/config: {{ sha256sum $config }}
     spec:
-      serviceAccountName: {{ include "oncelog.serviceAccount" $ }}
+      serviceAccountName: {{ ternary $name "default" $.Values.serviceAccount.create }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 10
