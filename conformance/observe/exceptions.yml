@@ -42,6 +42,12 @@ later:
 # Panels that may show 0 all the time under the load of `oncelog demo`; all others must show more within a minute.
 at_rest:
   - dashboard: broker
+    panel: Age of the gauges
+    reason: it shows a failure that the load does not cause
+  - dashboard: broker
+    panel: Limits on state
+    reason: the load takes less than a thousandth of each limit
+  - dashboard: broker
     panel: Authentications
     reason: the load uses a PLAINTEXT listener
   - dashboard: broker
