@@ -31,12 +31,18 @@ drop_rules() {
         run iptables "$1" INPUT -s "$2" -j DROP && run iptables "$1" OUTPUT -d "$2" -j DROP
 }
 
+times_followed() { kubectl logs "$1" | grep -c 'serving clients as a follower' || true; }
+has_followed_again() { [ "$(times_followed "$1")" -gt "$2" ]; }
+
 survives_silence() {
-    local address pause has_failed=''
-    address=$(pod_ip "$broker-$(leader)") && longest_pause >/dev/null && drop_rules -I "$address" || return 1
+    local pod address pause followed has_failed=''
+    pod=$broker-$(leader) && address=$(pod_ip "$pod") && followed=$(times_followed "$pod") || return 1
+    longest_pause >/dev/null && drop_rules -I "$address" || return 1
     until_ok 40 has_commits $(($(commits) + 100)) || has_failed=1
     pause=$(longest_pause)
     drop_rules -D "$address"
+    # It learns only now that it no longer leads, and starts over.
+    until_ok 90 has_followed_again "$pod" "$followed" || has_failed=1
     echo "the longest pause was $pause s"
     [ -z "$has_failed" ] && [ "${pause%.*}" -ge 1 ] && [ "${pause%.*}" -lt 10 ]
 }
