@@ -49,7 +49,7 @@ survives_silence() {
 
 # The last transaction has begun after the relay came, and the relay has another address than the client.
 history_has_client() {
-    in_pod 0 txn history --json --limit 1 | tee "$work/history" | grep -oF "\"$(pod_ip loop)" ||
+    in_pod 0 txn history --json --limit 1 | tee "$work/history" | grep -owF "$(pod_ip loop)" ||
         { cat "$work/history" && return 1; }
 }
 
