@@ -1,6 +1,6 @@
 //! The ports of a listener. On its proxy port, each connection begins with a PROXY header, which names the client (V-148).
 //!
-//! Whoever may send that header can claim any address, so the port is separate and only for the configured networks.
+//! A peer that may send that header can spoof any client address, so the port is separate and only for trusted networks.
 
 use std::io;
 use std::net::SocketAddr;
