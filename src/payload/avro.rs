@@ -4,9 +4,10 @@ use std::hash::{BuildHasher, RandomState};
 
 use apache_avro::error::Details;
 use apache_avro::reader::datum::GenericDatumReader;
-use apache_avro::schema::{NamesRef, ResolvedSchema};
+use apache_avro::schema::{DecimalSchema, InnerDecimalSchema, NamesRef, ResolvedSchema, UuidSchema};
 use apache_avro::types::Value;
 use apache_avro::{AvroResult, BigDecimal, Schema, util, validator};
+use prost::encoding::encode_varint;
 use serde_json::{Value as Json, json};
 
 use oncelog_engine::{SortedMap, SortedSet};
@@ -80,7 +81,25 @@ impl Schemas {
         one == other || self.read(one).is_ok_and(|value| Ok(value) == self.read(other))
     }
 
-    fn read(&self, mut body: &[u8]) -> Result<Value, Flaw> {
+    /// If the whole schema is stored as `bytes`, Confluent's serializers write them without their length.
+    pub(super) fn is_bare(&self) -> bool {
+        matches!(
+            self.main,
+            Schema::Bytes
+                | Schema::BigDecimal
+                | Schema::Uuid(UuidSchema::Bytes)
+                | Schema::Decimal(DecimalSchema { inner: InnerDecimalSchema::Bytes, .. })
+        )
+    }
+
+    fn read(&self, body: &[u8]) -> Result<Value, Flaw> {
+        let mut with_length = Vec::new();
+        let mut body = if self.is_bare() {
+            put_bytes(body, &mut with_length);
+            &with_length
+        } else {
+            body
+        };
         let reader = GenericDatumReader::builder(&self.main).resolved_writer_schemata(self.resolved().map_err(flaw)?);
         let value = reader.build().and_then(|reader| reader.read_value(&mut body)).map_err(flaw)?;
         if body.is_empty() { Ok(value) } else { Err(Flaw::Mismatch) }
@@ -88,14 +107,14 @@ impl Schemas {
 
     pub(super) fn decode(&self, body: &[u8]) -> Result<String, Flaw> {
         let mut out = Writer::default();
-        // Confluent's serializers write plain bytes without their length.
-        if matches!(self.main, Schema::Bytes) {
-            out.bytes(body)?;
-        } else {
-            write(&self.read(body)?, &self.main, self.resolved().map_err(flaw)?.get_names(), &mut out)?;
-        }
+        write(&self.read(body)?, &self.main, self.resolved().map_err(flaw)?.get_names(), &mut out)?;
         out.finish()
     }
+}
+
+pub(super) fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+    encode_varint(2 * bytes.len() as u64, out);
+    out.extend(bytes);
 }
 
 /// Gives the types in a text the names that they have in their schema.

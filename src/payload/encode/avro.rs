@@ -8,7 +8,7 @@ use prost::encoding::encode_varint;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::Place;
-use crate::avro::{DEFAULT_KEY, MAX_DECIMAL_BYTES, MAX_SCALE, Schemas, as_written};
+use crate::avro::{DEFAULT_KEY, MAX_DECIMAL_BYTES, MAX_SCALE, Schemas, as_written, put_bytes};
 use crate::json::decimal;
 use crate::limits::{Flaw, MAX_JSON_BYTES, spend, stop};
 use crate::node::Node;
@@ -25,13 +25,13 @@ pub(super) fn is_string(schemas: &Schemas) -> bool {
 
 pub(super) fn encode(schemas: &Schemas, json: &RawValue, out: &mut Vec<u8>) -> Written {
     let place = &Place::default();
-    // Confluent's serializers write plain bytes without their length.
-    if matches!(schemas.main, Schema::Bytes) {
-        out.extend(place.bytes(json)?);
+    let resolved = schemas.resolved().map_err(|error| error.to_string())?;
+    let walk = Walk { names: resolved.get_names(), is_default: false };
+    if schemas.is_bare() {
+        out.extend(walk.bytes_of(&schemas.main, json, place)?);
         return Ok(());
     }
-    let resolved = schemas.resolved().map_err(|error| error.to_string())?;
-    Walk { names: resolved.get_names(), is_default: false }.write(&schemas.main, json, place, out)
+    walk.write(&schemas.main, json, place, out)
 }
 
 #[derive(Clone, Copy)]
@@ -276,11 +276,6 @@ fn name_of(branch: &Schema) -> String {
 
 fn put_long(number: i64, out: &mut Vec<u8>) {
     encode_varint(((number << 1) ^ (number >> 63)).cast_unsigned(), out);
-}
-
-fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    encode_varint(2 * bytes.len() as u64, out);
-    out.extend(bytes);
 }
 
 /// An empty list or map has no block, but only its end.

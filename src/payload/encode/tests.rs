@@ -91,6 +91,21 @@ fn each_avro_type_is_encoded_as_it_is_decoded_or_refused_by_name() {
 }
 
 #[test]
+fn a_schema_that_is_only_bytes_has_no_length() {
+    for (logical, json, body) in [
+        ("none", r#""BNI=""#, &b"\x04\xd2"[..]),
+        ("decimal", r#""12.34""#, b"\x04\xd2"),
+        ("big-decimal", r#""12.34""#, b"\x04\x04\xd2\x04"),
+        ("uuid", r#""30313233-3435-3637-3839-616263646566""#, b"0123456789abcdef"),
+    ] {
+        let schema = json!({"type": "bytes", "logicalType": logical, "precision": 4, "scale": 2});
+        let bare = encoder("AVRO", &schema.to_string());
+        assert_eq!(&bare.encode(json.as_bytes()).unwrap()[5..], body, "{logical}");
+        assert_eq!(bare.schema.decode(body).unwrap(), json);
+    }
+}
+
+#[test]
 fn a_schema_cannot_make_the_work_endless() {
     let endless = r#"{"type": "record", "name": "R", "fields": [{"name": "a", "type": "R", "default": {}}]}"#;
     check(&encoder("AVRO", endless), &[("{}", Err("nested deeper"))]);
