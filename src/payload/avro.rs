@@ -4,7 +4,7 @@ use std::hash::{BuildHasher, RandomState};
 
 use apache_avro::error::Details;
 use apache_avro::reader::datum::GenericDatumReader;
-use apache_avro::schema::{DecimalSchema, InnerDecimalSchema, NamesRef, ResolvedSchema, UuidSchema};
+use apache_avro::schema::{DecimalSchema, InnerDecimalSchema, NamesRef, RecordSchema, ResolvedSchema, UuidSchema};
 use apache_avro::types::Value;
 use apache_avro::{AvroResult, BigDecimal, Schema, util, validator};
 use prost::encoding::encode_varint;
@@ -29,6 +29,8 @@ const TYPE_KEYS: [&str; 4] = ["type", "fields", "items", "values"];
 const SHAPE_KEYS: [&str; 6] = ["name", "symbols", "size", "logicalType", "precision", "scale"];
 /// A field's default is kept under this key, which the library does not check.
 pub(super) const DEFAULT_KEY: &str = "unchecked default";
+/// Names a record's type where its fields do not tell it. Unlike a wrapper, it leaves the paths of the fields as they are.
+pub(super) const TYPE_FIELD: &str = "@type";
 /// The library cannot name a type without a namespace from within a namespace, so such a type gets this one.
 const NO_NAMESPACE: &str = "(none)";
 const BUILT_IN: [&str; 13] =
@@ -284,7 +286,14 @@ fn write(value: &Value, schema: &Schema, names: &NamesRef<'_>, out: &mut Writer)
     match (value, schema) {
         (_, Schema::Ref { name }) => write(value, names.get(name).ok_or(Flaw::Mismatch)?, names, out),
         (Value::Union(index, inner), Schema::Union(union)) => {
-            write(inner, union.variants().get(*index as usize).ok_or(Flaw::Mismatch)?, names, out)
+            let branch = union.variants().get(*index as usize).ok_or(Flaw::Mismatch)?;
+            match (&**inner, record_of(branch, names)) {
+                (Value::Record(values), Some(record)) if has_twin(record, union.variants(), names) => {
+                    let name = Value::String(as_written(record.name.as_ref()));
+                    write_record(Some(&name), values, record, names, out)
+                }
+                (_, _) => write(inner, branch, names, out),
+            }
         }
         (Value::Array(items), Schema::Array(array)) => {
             out.list(items, &mut |out, item| write(item, &array.items, names, out))
@@ -294,17 +303,37 @@ fn write(value: &Value, schema: &Schema, names: &NamesRef<'_>, out: &mut Writer)
             entries.sort_by_key(|(key, _)| *key);
             out.object(&entries, &mut |out, value| write(value, &map.types, names, out))
         }
-        (Value::Record(values), Schema::Record(record)) => {
-            let fields =
-                values.iter().zip(&record.fields).map(|((name, value), field)| (&**name, (value, &field.schema)));
-            out.object(&fields.collect::<Vec<_>>(), &mut |out, (value, schema)| write(value, schema, names, out))
-        }
+        (Value::Record(values), Schema::Record(record)) => write_record(None, values, record, names, out),
         (Value::Decimal(decimal), Schema::Decimal(shape)) => {
             let scale = i64::try_from(shape.scale).unwrap_or(i64::MAX);
             write_decimal(&BigDecimal::new(decimal.clone().into(), scale), out)
         }
         (_, _) => write_plain(value, out),
     }
+}
+
+fn write_record(
+    type_name: Option<&Value>,
+    values: &[(String, Value)],
+    record: &RecordSchema,
+    names: &NamesRef<'_>,
+    out: &mut Writer,
+) -> Written {
+    let fields = values.iter().zip(&record.fields).map(|((name, value), field)| (&**name, (value, &field.schema)));
+    let fields: Vec<_> =
+        type_name.map(|name| (TYPE_FIELD, (name, &Schema::String))).into_iter().chain(fields).collect();
+    out.object(&fields, &mut |out, (value, schema)| write(value, schema, names, out))
+}
+
+fn record_of<'a>(schema: &'a Schema, names: &NamesRef<'a>) -> Option<&'a RecordSchema> {
+    let schema = if let Schema::Ref { name } = schema { names.get(name)? } else { schema };
+    if let Schema::Record(record) = schema { Some(record) } else { None }
+}
+
+/// Whether another branch has all the fields of this record, so that the record's JSON may fit it too.
+fn has_twin(record: &RecordSchema, branches: &[Schema], names: &NamesRef<'_>) -> bool {
+    let mut others = branches.iter().filter_map(|branch| record_of(branch, names)).filter(|it| it.name != record.name);
+    others.any(|other| record.fields.iter().all(|field| other.lookup.contains_key(&field.name)))
 }
 
 fn write_decimal(number: &BigDecimal, out: &mut Writer) -> Written {

@@ -8,7 +8,7 @@ use prost::encoding::encode_varint;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::Place;
-use crate::avro::{DEFAULT_KEY, MAX_DECIMAL_BYTES, MAX_SCALE, Schemas, as_written, put_bytes};
+use crate::avro::{DEFAULT_KEY, MAX_DECIMAL_BYTES, MAX_SCALE, Schemas, TYPE_FIELD, as_written, put_bytes};
 use crate::json::decimal;
 use crate::limits::{Flaw, MAX_JSON_BYTES, spend, stop};
 use crate::node::Node;
@@ -80,6 +80,13 @@ impl<'a> Walk<'a> {
         spend(given.len() / 64);
         for (name, value) in place.fields(json)? {
             let slot = record.lookup.get(&*name).and_then(|index| given.get_mut(*index));
+            if slot.is_none() && name == TYPE_FIELD {
+                let own = as_written(record.name.as_ref());
+                if place.within(&name).text(value)? != own {
+                    return Err(place.within(&name).needs(&own));
+                }
+                continue;
+            }
             *slot.ok_or_else(|| place.within(&name).wrong("is not in the schema"))? = Some(value);
         }
         for (field, value) in record.fields.iter().zip(given) {
@@ -138,7 +145,9 @@ impl<'a> Walk<'a> {
         match fitting.as_slice() {
             [(first @ Schema::Record(_), _), (second @ Schema::Record(_), _), ..] => {
                 let [first, second] = [first, second].map(|branch| name_of(branch));
-                Err(place.wrong(&format!("fits both {first} and {second}: name its type, as in {{\"{first}\": …}}")))
+                Err(place.wrong(&format!(
+                    "fits both {first} and {second}: name its type, as in \"{TYPE_FIELD}\": \"{first}\""
+                )))
             }
             [(_, bytes), ..] => {
                 out.extend(bytes);

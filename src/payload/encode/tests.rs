@@ -88,6 +88,10 @@ fn each_avro_type_is_encoded_as_it_is_decoded_or_refused_by_name() {
     let events = holder(json!([event("A"), event("B")]), Value::Null);
     assert!(events.encode(br#"{"x":{"id":1}}"#).unwrap_err().contains("x fits both A and B"));
     assert_eq!(events.encode(br#"{"x":{"B":{"id":1}}}"#).unwrap()[5..], [2, 2]);
+    let second = b"\0\0\0\0\x07\x02\x02";
+    assert_eq!(events.decode(second).unwrap(), r#"{"x":{"@type":"B","id":1}}"#);
+    assert_eq!(events.apply_edit(Some(second), r#"{"x":{"@type":"B","id":2}}"#).unwrap()[5..], [2, 4]);
+    check(&events, &[(r#"{"x":{"@type":"C","id":1}}"#, Err("x.@type must be A, or the field x.@type must be B"))]);
 }
 
 #[test]
