@@ -7,7 +7,7 @@ use prost_reflect::{DynamicMessage, MessageDescriptor};
 use super::misfit;
 use crate::json::decimal;
 use crate::node::Tokens;
-use crate::protobuf::{File, Survey, given_twice, message_types, read_path, show};
+use crate::protobuf::{File, Survey, given_twice, read_kinds, show};
 
 /// From here on, a double lacks some whole numbers.
 const INEXACT: f64 = 9_007_199_254_740_992.0;
@@ -31,9 +31,9 @@ pub(super) fn encode(
 ) -> Result<(), String> {
     let kinds = if let Some(body) = like {
         let mut rest = body;
-        let kinds = read_path(&mut rest).map(|path| message_types(file, &path));
+        let kinds = read_kinds(file, &mut rest);
         out.extend(body.strip_suffix(rest).unwrap_or_default());
-        kinds.unwrap_or_default()
+        kinds
     } else {
         let (index, kind) = top_level(file, name)?;
         // A path is its length and its indexes, as signed numbers. The first message has the empty one.

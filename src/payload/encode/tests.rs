@@ -178,6 +178,9 @@ fn an_edit_keeps_the_message_and_no_edit_keeps_the_bytes() {
         .unwrap();
     assert_eq!(item[5..], [2, 2, 10, 1, 1]);
     assert_eq!(shop.apply_edit(Some(&item), r#"{"sizes":[2]}"#).unwrap()[5..], [2, 2, 10, 1, 2]);
+    let named = b"\0\0\0\0\x07\x06\x0a\x04Item\x08\x01";
+    assert_eq!(shop.decode(named).unwrap(), r#"{"sizes":[1]}"#);
+    assert_eq!(shop.apply_edit(Some(named), r#"{"sizes":[2]}"#).unwrap()[5..], *b"\x06\x0a\x04Item\x0a\x01\x02");
     let unpacked = b"\0\0\0\0\x07\x02\x02\x08\x01";
     assert_eq!(shop.apply_edit(Some(unpacked), r#"{ "sizes": [1.0] }"#).unwrap(), unpacked);
     let edited = encoder("JSON", "{}").apply_edit(Some(b"\0\0\0\0\x071.000000000000000001"), "1.000000000000000009");

@@ -3,6 +3,7 @@
 mod schema;
 mod survey;
 
+use prost::Message;
 use prost::encoding::decode_varint;
 use prost_reflect::{DynamicMessage, FieldDescriptor, MessageDescriptor, SerializeOptions};
 use serde_json::value::RawValue;
@@ -21,12 +22,12 @@ const SHOWN: SerializeOptions =
     SerializeOptions::new().use_proto_field_name(true).stringify_64_bit_integers(false).skip_default_fields(false);
 
 pub(crate) fn decode(file: &File, mut body: &[u8]) -> Result<String, Flaw> {
-    let path = read_path(&mut body).ok_or(Flaw::Mismatch)?;
+    let kinds = read_kinds(file, &mut body);
     let read = |kind: MessageDescriptor| {
         let survey = Survey::of(&kind, body)?;
         Ok((survey.unknown.is_empty(), show(&kind, &survey, body)?, kind))
     };
-    let mut readings: Vec<Result<_, Flaw>> = message_types(file, &path).into_iter().map(read).collect();
+    let mut readings: Vec<Result<_, Flaw>> = kinds.into_iter().map(read).collect();
     let rank = |reading: &Result<(bool, _, _), Flaw>| reading.as_ref().ok().map(|(fits, ..)| *fits);
     let best = readings.iter().map(rank).max();
     readings.retain(|reading| Some(rank(reading)) == best);
@@ -105,8 +106,26 @@ pub(crate) fn given_twice(kind: &MessageDescriptor, json: &str) -> Option<FieldD
     })
 }
 
+/// Reads what stands before a message, and returns the messages that it may mean.
+pub(crate) fn read_kinds(file: &File, body: &mut &[u8]) -> Vec<MessageDescriptor> {
+    if let Some((kind, rest)) = read_name(file, body) {
+        *body = rest;
+        return vec![kind];
+    }
+    read_path(body).map(|path| message_types(file, &path)).unwrap_or_default()
+}
+
+/// In place of a path, Apicurio's serializer writes a message with its length, whose field 1 is the name.
+fn read_name<'a>(file: &File, mut body: &'a [u8]) -> Option<(MessageDescriptor, &'a [u8])> {
+    let length = usize::try_from(decode_varint(&mut body).ok()?).ok()?;
+    let (named, rest) = body.split_at_checked(length)?;
+    // The library reads a string as a message with only that field.
+    let name = String::decode(named).ok()?;
+    Some((file.descriptor.messages().find(|kind| kind.name() == name)?, rest))
+}
+
 /// Reads the path of the message among those of its file. An empty path stands for the first one.
-pub(crate) fn read_path(body: &mut &[u8]) -> Option<Vec<usize>> {
+fn read_path(body: &mut &[u8]) -> Option<Vec<usize>> {
     let mut next = || {
         let zigzag = decode_varint(body).ok().filter(|zigzag| zigzag % 2 == 0)?;
         usize::try_from(zigzag / 2).ok()
@@ -120,7 +139,7 @@ pub(crate) fn read_path(body: &mut &[u8]) -> Option<Vec<usize>> {
 
 /// Returns the messages that a path may mean. Java's serializer counts the messages that the text declares. Others count
 /// those of the descriptor, which has one more for the entries of each map field, and no serializer means such an entry.
-pub(crate) fn message_types(file: &File, path: &[usize]) -> Vec<MessageDescriptor> {
+fn message_types(file: &File, path: &[usize]) -> Vec<MessageDescriptor> {
     let follow = |counts_entries: bool| {
         let (top, rest) = path.split_first()?;
         let child = |outer: MessageDescriptor, index: &usize| {
