@@ -23,6 +23,8 @@ use crate::schema::{Parts, SchemaSource};
 const PATTERN_BYTES: usize = 4 << 20;
 /// A schema without `$schema` that is invalid in 2020-12 is of the first of these in which it is valid.
 const OLDER_DRAFTS: [Draft; 2] = [Draft::Draft7, Draft::Draft4];
+/// The library checks these unless it is told not to. Confluent's serializers do not.
+const CONTENT_ENCODINGS: [&str; 5] = ["base64", "base64url", "base32", "base32hex", "base16"];
 /// The library compiles a schema anew for each path of references that leads to it. This added keyword counts that work.
 const COUNTER: &str = "$ counted";
 /// Each takes about 700 bytes.
@@ -54,6 +56,7 @@ impl Documents {
         let mut read = |text: &str| {
             memchr::memchr_iter(b'{', text.as_bytes()).try_for_each(|_| parts.add(0))?;
             let mut schema = serde_json::from_str(text).map_err(|error| error.to_string())?;
+            name_draft(&mut schema);
             prepare(&mut schema, &mut patterns);
             Ok::<Value, String>(schema)
         };
@@ -73,7 +76,10 @@ impl Documents {
             })
             .with_retriever(known)
             .with_pattern_options(PatternOptions::regex().size_limit(share).dfa_size_limit(share))
+            .without_content_media_type_support("application/json")
             .should_validate_formats(false);
+        let options =
+            CONTENT_ENCODINGS.into_iter().fold(options, |all, name| all.without_content_encoding_support(name));
         let mut built = options.build(&root);
         for draft in OLDER_DRAFTS.into_iter().filter(|_| root.get("$schema").is_none()) {
             built = built.or_else(|first| options.clone().with_draft(draft).build(&root).map_err(|_| first));
@@ -102,6 +108,17 @@ impl Documents {
         }
         out.extend(compact(json.get()).map_err(|error| error.to_string())?);
         Ok(())
+    }
+}
+
+/// Replaces a `$schema` that names no draft by the draft for which Confluent's registry takes it.
+fn name_draft(schema: &mut Value) {
+    let is_unknown = Draft::default().detect(schema) == Draft::Unknown;
+    let Some(Value::String(dialect)) = schema.get_mut("$schema") else { return };
+    if dialect.trim_end_matches('#').ends_with("://json-schema.org/schema") {
+        "http://json-schema.org/draft-04/schema#".clone_into(dialect);
+    } else if is_unknown {
+        "http://json-schema.org/draft-07/schema#".clone_into(dialect);
     }
 }
 

@@ -218,6 +218,20 @@ fn json_schema_refuses_by_name() {
 }
 
 #[test]
+fn a_json_schema_has_the_draft_that_confluent_gives_it() {
+    for (dialect, rule, right, wrong) in [
+        ("http://json-schema.org/schema#", json!({"minimum": 1, "exclusiveMinimum": true}), "2", "1"),
+        ("http://example.com/own#", json!({"exclusiveMinimum": 1}), "2", "1"),
+        ("http://example.com/own#", json!({"type": "string", "contentEncoding": "base64"}), r#""!""#, "1"),
+        ("http://example.com/own#", json!({"type": "string", "contentEncoding": "base16"}), r#""!""#, "1"),
+        ("http://example.com/own#", json!({"type": "string", "contentMediaType": "application/json"}), r#""!""#, "1"),
+    ] {
+        let schema = json!({"$schema": dialect, "allOf": [rule]});
+        check(&encoder("JSON", &schema.to_string()), &[(right, Ok(right)), (wrong, Err("does not fit"))]);
+    }
+}
+
+#[test]
 fn a_json_schema_gets_nothing_but_its_references() {
     let all: Value = (0..14).map(|at| (format!("p{at}"), json!({"$ref": format!("d{at}")}))).collect();
     let types: Value =
