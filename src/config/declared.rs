@@ -5,6 +5,7 @@ use figment::value::{Dict, Value};
 use oncelog_engine::SortedMap;
 
 use super::accepts::plain;
+use super::units::config_value;
 
 const POLICY: &str = "cleanup.policy";
 
@@ -21,7 +22,7 @@ pub struct DeclaredTopic {
 /// Parses tables with `name`, `partitions` and `configs`, or `name:partitions:replicas:cleanup.policy` items
 /// separated by commas or newlines.
 pub(super) fn read(value: &Value) -> Result<Vec<DeclaredTopic>, String> {
-    let topics = match (value.as_str(), value.as_array()) {
+    let mut topics: Vec<DeclaredTopic> = match (value.as_str(), value.as_array()) {
         (Some(text), _) => from_line(text)?,
         (None, Some(tables)) => tables.iter().map(from_table).collect::<Result<_, _>>()?,
         (None, None) => return Err("it is neither a list of tables nor text".to_owned()),
@@ -31,7 +32,16 @@ pub(super) fn read(value: &Value) -> Result<Vec<DeclaredTopic>, String> {
             return Err(format!("it declares {:?} twice", topic.name));
         }
     }
+    topics.iter_mut().try_for_each(|topic| convert_units(&topic.name, &mut topic.configs))?;
     Ok(topics)
+}
+
+/// Reads the values of a topic's or a group's configs as the commands do.
+pub(super) fn convert_units(owner: &str, configs: &mut SortedMap<String, String>) -> Result<(), String> {
+    for (key, value) in configs.iter_mut() {
+        *value = config_value(key, value).map_err(|why| format!("for {owner:?}, {why}"))?;
+    }
+    Ok(())
 }
 
 /// Validates the topics and returns their names, for `oncelog config`.

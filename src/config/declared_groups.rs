@@ -4,13 +4,19 @@ use figment::value::Value;
 
 use oncelog_engine::SortedMap;
 
-use super::declared::flatten;
+use super::declared::{convert_units, flatten};
 
 /// The configs that startup gives each group.
 pub type DeclaredGroupConfigs = SortedMap<String, SortedMap<String, String>>;
 
-/// Parses tables with `name` and `configs`, or lines of the form `GROUP:KEY=VALUE`.
 pub(super) fn read(value: &Value) -> Result<DeclaredGroupConfigs, String> {
+    let mut all = as_written(value)?;
+    all.iter_mut().try_for_each(|(group, configs)| convert_units(group, configs))?;
+    Ok(all)
+}
+
+/// Parses tables with `name` and `configs`, or lines of the form `GROUP:KEY=VALUE`.
+fn as_written(value: &Value) -> Result<DeclaredGroupConfigs, String> {
     let mut all = DeclaredGroupConfigs::new();
     if let Some(text) = value.as_str() {
         for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {

@@ -625,6 +625,7 @@ fn topics_are_declared() {
             "a None [cleanup.policy=compact,delete]",
         ),
         (in_file("create_topics = \"a:2\""), "a Some(2) []"),
+        (in_file("create_topics = \"a:retention.ms=1d\""), "a None [retention.ms=86400000]"),
         (in_line("a,a"), "it declares \"a\" twice"),
         (in_line("a:0"), "\"0\" is not a valid partition count for \"a\""),
         (in_line("a:1:1:compacted"), "\"compacted\" in \"a:1:1:compacted\" is not a field of a topic"),
