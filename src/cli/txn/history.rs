@@ -148,10 +148,10 @@ impl History {
             let cure = "the list comes from the admin port, so name the broker with --admin; --bootstrap is for --inputs and --results";
             return (!self.bootstrap.is_empty()).then(|| Err(cure.to_owned()));
         };
-        if txn.admin.is_some() && self.bootstrap.is_empty() {
+        let servers = Servers { given: self.bootstrap.clone() };
+        if txn.admin.is_some() && servers.is_default() {
             return Some(Err("records come through the Kafka port, so name the broker with --bootstrap".to_owned()));
         }
-        let servers = Servers { given: self.bootstrap.clone() };
         let broker = BrokerArgs { servers, timeout: SCAN_TIMEOUT, credentials: txn.credentials.clone() };
         Some(super::touched::print(&broker, &self.selection(txn), touched))
     }
