@@ -35,13 +35,14 @@ pub struct BackEnds {
 pub fn open_database(settings: &Cluster) -> Result<PostgresDatabase, String> {
     let url = settings.database.as_ref().ok_or("cluster.database is not set, so this is a single node")?;
     let text = || ConnectionString::Text(url.expose().to_owned());
-    PostgresDatabase::open(&DatabaseSettings {
+    let database = PostgresDatabase::open(&DatabaseSettings {
         // A pipe can be read only once.
         string: settings.database_file.clone().filter(|path| path.is_file()).map_or_else(text, ConnectionString::File),
         password_file: settings.database_password_file.as_deref(),
         ca_file: settings.database_ca_file.as_deref(),
         env: &|name| settings.variables.get(name),
-    })
+    })?;
+    Ok(database.on_replicated_storage(settings.database_replication == DatabaseReplication::Storage))
 }
 
 /// Like [`open_database`], for a caller that may create a cluster. Only a trial may begin on a database that loses commits.

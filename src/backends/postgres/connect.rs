@@ -64,7 +64,8 @@ impl Connector {
         if self.checked_at.is_none_or(|at| at.elapsed() < CHECK_PAUSE) {
             return Ok(());
         }
-        if self.call(Wanted::Writable, primary::is_stalled)? {
+        let has_replicated_storage = self.database.has_replicated_storage;
+        if self.call(Wanted::Writable, async |session| primary::is_stalled(session, has_replicated_storage).await)? {
             self.choose_again();
         }
         self.checked_at = Some(Instant::now());

@@ -37,6 +37,7 @@ pub struct PostgresDatabase {
     warnings: Arc<Warnings>,
     /// What the server must have before a cluster is created in it.
     needs: Option<DatabaseNeeds>,
+    has_replicated_storage: bool,
 }
 
 impl PostgresDatabase {
@@ -47,6 +48,7 @@ impl PostgresDatabase {
             chosen: Arc::default(),
             warnings: Arc::default(),
             needs: None,
+            has_replicated_storage: false,
         })
     }
 
@@ -54,6 +56,12 @@ impl PostgresDatabase {
     #[must_use]
     pub fn needing(self, needs: Option<DatabaseNeeds>) -> Self {
         Self { needs, ..self }
+    }
+
+    /// Lets commits be confirmed by something that the server does not list among its standbys.
+    #[must_use]
+    pub fn on_replicated_storage(self, has_replicated_storage: bool) -> Self {
+        Self { has_replicated_storage, ..self }
     }
 
     fn admit_new_cluster(&self) -> Result<(), Unavailable> {
@@ -112,6 +120,7 @@ impl PostgresDatabase {
                 synchronous_standby_names: row.try_get("synchronous_standby_names")?,
                 connected_standbys: count(row.try_get("connected_standbys")?),
                 synchronous_standbys: row.try_get::<_, Option<i64>>("synchronous_standbys")?.map(count),
+                is_confirmed_by_storage: self.has_replicated_storage && !primary::is_stalled(session, true).await?,
                 has_fsync: row.try_get("has_fsync")?,
                 may_create_schema: row.try_get("may_create_schema")?,
                 transaction_id_age: row.try_get("transaction_id_age")?,

@@ -112,16 +112,19 @@ enum Answer {
     Failed(Failure),
 }
 
-pub(super) async fn is_stalled(session: &mut Session) -> Result<bool, Failure> {
-    Ok(session.one(Query::Stalled, &[]).await?.try_get(0)?)
+/// Whether commits wait for a standby that is not there. Replicated storage such as Neon's is a standby that the server
+/// does not list, so there only a commit that waits counts.
+pub(super) async fn is_stalled(session: &mut Session, has_replicated_storage: bool) -> Result<bool, Failure> {
+    let row = session.one(Query::Stalled, &[]).await?;
+    Ok(row.try_get(0)? && !has_replicated_storage || row.try_get(1)?)
 }
 
-async fn progress(session: &mut Session) -> Result<Progress, Failure> {
+async fn progress(session: &mut Session, has_replicated_storage: bool) -> Result<Progress, Failure> {
     // A service that tells no timeline never has two primaries.
     let timeline = session.timeline().await?.number;
     let ends = if session.identity().await?.is_some() { session.rows(Query::Bounds, &[]).await? } else { Vec::new() };
     let last = ends.last().map(|row| row.try_get(0)).transpose()?;
-    Ok(Progress { timeline, last, is_stalled: is_stalled(session).await? })
+    Ok(Progress { timeline, last, is_stalled: is_stalled(session, has_replicated_storage).await? })
 }
 
 /// The test comes before any setting, which a pooler would pass on to its other clients.
@@ -162,7 +165,7 @@ async fn ask_all<'a>(database: &PostgresDatabase, address: &'a Address) -> Vec<(
         };
         let Some((index, host, mut answer)) = next else { break };
         if let (Answer::Writable(connection), None, false) = (&mut answer, deadline, pending.is_empty()) {
-            match connection.run(is_stalled).await {
+            match connection.run(async |session| is_stalled(session, database.has_replicated_storage).await).await {
                 Ok(true) => {}
                 Ok(false) => deadline = Some(Instant::now() + GRACE),
                 Err(failure) => answer = Answer::Failed(failure),
@@ -184,7 +187,10 @@ pub(super) async fn find(database: &PostgresDatabase, wanted: Wanted) -> Result<
     for (host, answer) in answers {
         match answer {
             Answer::Writable(connection) if address.hosts.len() == 1 => return Ok(chosen.choose(connection, None)),
-            Answer::Writable(mut connection) => match connection.run(progress).await {
+            Answer::Writable(mut connection) => match connection
+                .run(async |session| progress(session, database.has_replicated_storage).await)
+                .await
+            {
                 Ok(own) if chosen.has_left(own) => failures.push((host, Failure::OldPrimary)),
                 Ok(own) if best.as_ref().is_none_or(|(other, _)| own.beats(*other)) => best = Some((own, connection)),
                 Ok(_) => {}

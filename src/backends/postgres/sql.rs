@@ -146,11 +146,11 @@ impl Query {
 /// Nothing depends on the change, so it waits neither for the disk nor for the standby.
 const UNAWAITED: &str = "RETURNING set_config('synchronous_commit', 'off', true)";
 
-/// Whether commits wait for a standby that is not there. Every role sees that a standby is connected, and the waits of its
-/// own sessions.
+/// Whether no standby is connected although commits need one, and whether a commit has waited for long. Every role sees that
+/// a standby is connected, and the waits of its own sessions.
 const STALLED: &str = "
-    SELECT current_setting('synchronous_standby_names') <> '' AND (NOT EXISTS (SELECT FROM pg_stat_replication)
-        OR EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query_start < now() - interval '2 s'))";
+    SELECT current_setting('synchronous_standby_names') <> '' AND NOT EXISTS (SELECT FROM pg_stat_replication),
+        EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query_start < now() - interval '2 s')";
 
 /// The name of a WAL file begins with the timeline. The control file shows a new one only after a checkpoint.
 const TIMELINE: &str = "SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8";

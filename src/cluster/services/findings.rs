@@ -29,6 +29,8 @@ pub struct PostgresFacts {
     /// How many standbys are synchronous now. `None` means that standbys are connected, but that the role may not see their
     /// state, for which it needs `pg_read_all_stats`.
     pub synchronous_standbys: Option<u32>,
+    /// Whether the storage is declared to be replicated, and no commit waits. It may then be a standby that is not listed.
+    pub is_confirmed_by_storage: bool,
     pub has_fsync: bool,
     pub uses_tls: bool,
     /// Whether the role may create the schema, or tables in it if it exists.
@@ -166,7 +168,7 @@ impl PostgresFacts {
         if needed == 0 {
             wants_standby.then_some(ServiceFinding::NoStandby)
         } else if self.synchronous_standbys.unwrap_or(self.connected_standbys) < needed {
-            Some(ServiceFinding::StandbyAway)
+            (!self.is_confirmed_by_storage).then_some(ServiceFinding::StandbyAway)
         } else {
             (wants_standby && self.connected_standbys == needed).then_some(ServiceFinding::NoSpareStandby)
         }
@@ -228,6 +230,8 @@ mod tests {
                 Vec::from_iter(finding),
                 "{names}"
             );
+            let on_storage = PostgresFacts { is_confirmed_by_storage: true, ..facts };
+            assert_eq!(on_storage.findings(DatabaseNeeds { standby: false, fsync: true }), [], "{names}");
         }
     }
 }
