@@ -245,8 +245,10 @@ where
     T: TlsConnect<Watched, Stream: Send + 'static>,
 {
     let has_moved = Arc::clone(&socket.has_moved);
-    let (client, mut connection) =
-        timeout(PATIENCE, login.connect_raw(socket, tls)).await.map_err(|_| Failure::Silent)??;
+    let (client, mut connection) = timeout(PATIENCE, login.connect_raw(socket, tls))
+        .await
+        .map_err(|_| Failure::Silent)?
+        .map_err(Failure::of_login)?;
     let version = connection.parameter("server_version").and_then(|text| text.split(' ').next()).unwrap_or_default();
     let major = version.split(|c: char| !c.is_ascii_digit()).next().and_then(|major| major.parse::<u32>().ok());
     if major.ok_or(Failure::NotPostgres)? < OLDEST_SERVER {

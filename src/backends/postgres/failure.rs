@@ -14,6 +14,8 @@ use super::sql::{OLDEST_SERVER, SCHEMA_VERSION};
 #[derive(Debug)]
 pub(super) enum Failure {
     Library(tokio_postgres::Error),
+    /// Neon's proxy refuses a login with an internal error whatever the cause, also while its server restarts.
+    LoginFailed(tokio_postgres::Error),
     UnknownHost,
     Socket(io::Error),
     Silent,
@@ -52,6 +54,10 @@ impl From<io::Error> for Failure {
 }
 
 impl Failure {
+    pub(super) fn of_login(error: tokio_postgres::Error) -> Self {
+        if error.code() == Some(&SqlState::INTERNAL_ERROR) { Self::LoginFailed(error) } else { Self::Library(error) }
+    }
+
     pub(super) fn outage(&self) -> Outage {
         match self {
             Self::Library(error) => outage_of_library(error),
@@ -60,7 +66,7 @@ impl Failure {
             Self::UnknownHost | Self::Silent | Self::Standby | Self::ReadOnly | Self::LeftBehind | Self::OldPrimary => {
                 Outage::Unreachable
             }
-            Self::Unconfirmed(_) => Outage::Busy,
+            Self::LoginFailed(_) | Self::Unconfirmed(_) => Outage::Busy,
             Self::NotPostgres
             | Self::NoTls
             | Self::TlsFiles(_)
@@ -79,7 +85,7 @@ impl Failure {
     /// Continues a sentence that begins with "the database at HOST".
     pub(super) fn predicate(&self, database: &str) -> String {
         match self {
-            Self::Library(error) => of_library(error, database),
+            Self::Library(error) | Self::LoginFailed(error) => of_library(error, database),
             Self::UnknownHost => "has a name that does not resolve: check the host in cluster.database".to_owned(),
             Self::Socket(error) => of_socket(error),
             Self::Silent => format!("did not respond for {} s", PATIENCE.as_secs()),
