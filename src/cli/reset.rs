@@ -103,7 +103,9 @@ impl Plan {
         let cells = |row: &Row| {
             vec![format!("{}-{}", escape(&row.topic), row.partition), or_dash(row.from), row.to.to_string()]
         };
-        with_header(&["PARTITION", "FROM", "TO"], self.rows().iter().map(cells)) + &self.skipped
+        let again = "a share group gets every record from the new offset on, including those that it has finished\n";
+        let again = if self.kind == GroupType::Share { again } else { "" };
+        with_header(&["PARTITION", "FROM", "TO"], self.rows().iter().map(cells)) + &self.skipped + again
     }
 }
 

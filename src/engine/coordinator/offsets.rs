@@ -4,6 +4,7 @@
 //! Otherwise a consumer could resume from a position whose output is not visible yet.
 
 use std::cell::LazyCell;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::CoordinatorState;
@@ -125,11 +126,13 @@ pub struct GroupProgress {
 }
 
 /// An operator's request to replace one committed offset.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct OffsetReset {
     pub part: PartitionId,
     /// The offset that the operator saw, or `None` if there was none.
     pub before: Option<Offset>,
+    /// What a share group had finished above that offset.
+    pub finished: Box<[Range<Offset>]>,
     pub offset: Offset,
 }
 
@@ -197,7 +200,9 @@ impl CoordinatorState {
         }
         for reset in resets {
             self.catalog().part(reset.part).ok_or(Refusal::UnknownTopicOrPartition)?;
-            if self.committed(id, reset.part) != reset.before {
+            let window = self.windows.get(&OffsetKey { group: id.clone(), part: reset.part });
+            let finished = window.map(ShareWindow::done).unwrap_or_default();
+            if self.committed(id, reset.part) != reset.before || finished != reset.finished {
                 return Err(Refusal::UnstableOffsetCommit);
             }
         }

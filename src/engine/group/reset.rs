@@ -34,6 +34,23 @@ impl ResetTo {
     }
 }
 
+impl PlannedOffsetReset {
+    /// Counts the offsets that the group would get again. A share group forgets what it has `finished` above its start.
+    pub fn again(self, finished: &[Range<Offset>]) -> i64 {
+        let later = count_within(finished, self.to.max(self.from)..Offset::MAX);
+        self.from.saturating_sub(self.to).max(0).saturating_add(later)
+    }
+
+    /// Counts the offsets that the group would never get.
+    pub fn skipped(self, finished: &[Range<Offset>]) -> i64 {
+        self.to.saturating_sub(self.from).max(0).saturating_sub(count_within(finished, self.from..self.to))
+    }
+}
+
+fn count_within(ranges: &[Range<Offset>], span: Range<Offset>) -> i64 {
+    ranges.iter().map(|range| range.end.min(span.end).saturating_sub(range.start.max(span.start)).max(0)).sum()
+}
+
 /// Explains why a reset backward has no effect in these partitions, with `groups.offsets_skip_markers`.
 pub fn only_markers(partitions: &[String]) -> String {
     let cause = "only transaction markers follow the new offset, and the broker steps over them";
@@ -44,6 +61,16 @@ pub fn only_markers(partitions: &[String]) -> String {
 mod tests {
     use super::ResetTo::{Earliest, Latest, Offset, Shift};
     use super::*;
+
+    #[test]
+    fn a_share_group_gets_again_what_it_has_finished_above_the_new_offset() {
+        for (from, to, again, skipped) in
+            [(2, 3, 6, 1), (2, 2, 6, 0), (2, 0, 8, 0), (2, 7, 3, 2), (2, 12, 0, 4), (8, 8, 2, 0)]
+        {
+            let (plan, finished) = (PlannedOffsetReset { from, to }, [3..6, 7..10]);
+            assert_eq!((plan.again(&finished), plan.skipped(&finished)), (again, skipped), "{plan:?}");
+        }
+    }
 
     #[test]
     fn a_reset_starts_where_the_group_stands_and_stays_in_the_log() {

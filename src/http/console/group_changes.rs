@@ -12,7 +12,7 @@ use oncelog_client::redrive::{self, RedriveError, RedriveRequest};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::ResourceKind;
 use oncelog_engine::coordinator::offsets::{OffsetLookup, OffsetReset};
-use oncelog_engine::group::reset::{PlannedOffsetReset, ResetTo, only_markers};
+use oncelog_engine::group::reset::{ResetTo, only_markers};
 use oncelog_engine::group::{GroupType, LeavingMember};
 use oncelog_engine::txn::ConsumerOffset;
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap};
@@ -105,6 +105,8 @@ struct ResetItem {
     /// none.
     #[serde(default, deserialize_with = "present")]
     expected: Option<Option<Offset>>,
+    /// The most offsets that the group may get again.
+    max_again: Option<i64>,
 }
 
 #[derive(Debug, Clone, Copy, Deserialize)]
@@ -190,12 +192,11 @@ impl Console {
         let mut resets = SortedMap::new();
         let mut moved = Vec::new();
         let mut back = Vec::new();
-        for ResetItem { topic, partition, offset, time_unix_ms, shift_by, to, expected } in items {
+        for ResetItem { topic, partition, offset, time_unix_ms, shift_by, to, expected, max_again } in items {
             let part = self.part(&topic, partition)?;
-            let before = group.offsets.get(&part).map(|commit| commit.offset);
-            if expected.is_some_and(|expected| expected != before) {
-                return Err(Refusal::UnstableOffsetCommit.into());
-            }
+            let commit = group.offsets.get(&part);
+            let before = commit.map(|commit| commit.offset);
+            let finished = commit.and_then(|it| it.share.as_ref()).map(|share| share.done.clone()).unwrap_or_default();
             let log = self.broker.reader().readable_with_acknowledged(part).await?;
             let bounds = whole_bounds(&log.published)?;
             let target = match (offset, time_unix_ms, shift_by, to) {
@@ -206,16 +207,21 @@ impl Console {
                 (None, None, None, Some(LogEnd::Latest)) => ResetTo::Latest,
                 _ => return Err(ApiError::invalid("Each item needs one of offset, time_unix_ms, shift_by and to.")),
             };
-            let PlannedOffsetReset { from, to: offset } = target.plan(before, bounds.log_start..bounds.high_watermark);
+            let plan = target.plan(before, bounds.log_start..bounds.high_watermark);
+            let (offset, again, skipped) = (plan.to, plan.again(&finished), plan.skipped(&finished));
+            if expected.is_some_and(|expected| expected != before) || max_again.is_some_and(|max| again > max) {
+                return Err(Refusal::UnstableOffsetCommit.into());
+            }
             if let Some(before) = before.filter(|before| offset < *before) {
                 back.push((format!("{topic}-{partition}"), part, offset..before));
             }
-            if resets.insert(part, OffsetReset { part, before, offset }).is_some() {
+            if resets.insert(part, OffsetReset { part, before, finished, offset }).is_some() {
                 return Err(ApiError::invalid(format!("{topic}-{partition} is named twice.")));
             }
-            moved.push(
-                json!({ "topic": topic, "partition": partition, "offset": offset, "before": before, "from": from }),
-            );
+            moved.push(json!({
+                "topic": topic, "partition": partition, "offset": offset, "before": before, "from": plan.from,
+                "again": again, "skipped": skipped,
+            }));
         }
         if self.ops.config.groups.offsets_skip_markers && group.group_type != GroupType::Share {
             self.refuse_only_markers(&group.id, back).await?;

@@ -75,7 +75,11 @@ fn a_reset_changes_only_what_the_operator_saw() {
     let part = inside.catalog().part_id("t", 0).unwrap();
     let author = ChangeAuthor::settings();
     let late = |before| {
-        runtime.block_on(inside.reset_offsets(&author, "g".into(), vec![OffsetReset { part, before, offset: 0 }]))
+        runtime.block_on(inside.reset_offsets(
+            &author,
+            "g".into(),
+            vec![OffsetReset { part, before, finished: [].into(), offset: 0 }],
+        ))
     };
     assert_eq!(late(Some(3)), Err(Refusal::UnstableOffsetCommit));
     client.join("g", "consumer", &reads("t"));
