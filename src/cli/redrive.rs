@@ -48,6 +48,7 @@ impl Redrive {
                 mode: if self.dry_run { RedriveMode::Count } else { RedriveMode::Send },
                 skips_lost: self.skip_lost,
                 max_records: self.max_records.unwrap_or(u64::MAX),
+                expected: None,
                 until: Instant::now() + SEND_TIME,
                 timeout_ms: TRANSACTION_TIMEOUT_MS,
                 max_batch_bytes: usize::MAX,
@@ -56,9 +57,10 @@ impl Redrive {
                 RedriveError::NoTopic => format!("{failure}: name the topic with --from"),
                 RedriveError::MissingTopic(_) => format!("{failure}: create it, or name another with --from"),
                 RedriveError::Lost(..) | RedriveError::Foreign(_) => format!("{failure} (--skip-lost)"),
-                RedriveError::Client(_) | RedriveError::Undecided(..) | RedriveError::Unconfirmed(_) => {
-                    failure.to_string()
-                }
+                RedriveError::Client(_)
+                | RedriveError::Undecided(..)
+                | RedriveError::Changed
+                | RedriveError::Unconfirmed(_) => failure.to_string(),
             })
         })??;
         done(as_json, &sent, &self.sentences(&sent))

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use oncelog_engine::batch::contents::StoredRecord;
@@ -31,6 +31,7 @@ const LETTER_BYTES: usize = 1 << 20;
 /// this doubles the number of letters in the next.
 const QUICK_PASS: Duration = Duration::from_millis(250);
 const FIRST_PASS: usize = 8;
+const MAX_LISTED: usize = 20;
 /// Where a letter has no topic id, a record that is this much newer is another one, in a topic that was created again.
 const CLOCK_SKEW_MS: i64 = 60_000;
 
@@ -49,6 +50,8 @@ pub struct RedriveRequest<'a> {
     pub mode: RedriveMode,
     pub skips_lost: bool,
     pub max_records: u64,
+    /// What a count has shown. Only its letters are sent, and nothing is if they have become worse to send.
+    pub expected: Option<&'a RedriveResult>,
     /// No more letters are read after this time.
     pub until: Instant,
     pub timeout_ms: i32,
@@ -56,12 +59,31 @@ pub struct RedriveRequest<'a> {
     pub max_batch_bytes: usize,
 }
 
-#[derive(Debug, Default, Serialize)]
+/// The offsets that a redrive passes in one partition of the dead-letter topic. `to` is the first that it leaves.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct LetterOffsets {
+    pub partition: i32,
+    pub from: i64,
+    pub to: i64,
+}
+
+/// Where the record of a letter was first written.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct RecordOrigin {
+    pub topic: String,
+    pub partition: i32,
+    pub offset: i64,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the JSON output")]
 pub struct RedriveResult {
     pub dry_run: bool,
     pub topic: String,
+    pub positions: Vec<LetterOffsets>,
     pub records: u64,
+    /// The first few of `records`.
+    pub origins: Vec<RecordOrigin>,
     /// How many of `records` go to each topic.
     pub targets: SortedMap<String, u64>,
     /// How many of `records` were deleted, and are sent from the copies in their letters, without headers.
@@ -98,6 +120,8 @@ pub enum RedriveError {
         "nothing was sent back: offset {2} of {0}-{1} waits for an open transaction; try again when that has ended"
     )]
     Undecided(String, i32, i64),
+    #[error("nothing was sent back, because the dead-letter records have changed since they were counted")]
+    Changed,
     #[error("it is not known whether the records were sent back, and repeating it is safe: {0}")]
     Unconfirmed(ClientError),
 }
@@ -148,6 +172,9 @@ impl RedriveRequest<'_> {
                 named.and_then(|it| it.value).filter(|name| !name.is_empty()).ok_or(RedriveError::NoTopic)?
             }
         };
+        if self.expected.is_some_and(|expected| expected.topic != topic) {
+            return Err(RedriveError::Changed);
+        }
         let id = format!("{}{REDRIVE_SUFFIX}", self.group);
         let parts = match cluster.topic(&topic).await {
             Err(failure) if failure.code() == Some(UNKNOWN_TOPIC_OR_PARTITION) => {
@@ -205,18 +232,39 @@ impl Run<'_> {
         let mut moved = Vec::new();
         for (part, end) in cluster.offsets(parts, Isolation::ReadCommitted, OffsetSpec::End).await? {
             let from = positions.get(&part).max(starts.get(&part)).copied().unwrap_or(0);
-            let reached = self.read_letters(&part, from..end).await?;
+            let reached = self.read_letters(&part, self.wanted(part.index, from..end)?).await?;
             self.done.has_more |= reached < end;
             if reached > from {
+                self.done.positions.push(LetterOffsets { partition: part.index, from, to: reached });
                 moved.push((part, reached));
             }
         }
         self.send_letters().await?;
+        let done = &self.done;
+        let is_worse = |shown: &RedriveResult| {
+            done.records > shown.records
+                || done.from_copies > shown.from_copies
+                || done.lost > shown.lost
+                || done.foreign > shown.foreign
+        };
+        if self.plan.expected.is_some_and(is_worse) {
+            return Err(RedriveError::Changed);
+        }
         let commits = self.plan.mode == RedriveMode::Send && !moved.is_empty();
         if commits {
             self.producer.send_offsets(id, None, &moved).await?;
         }
         Ok(commits)
+    }
+
+    /// Narrows the unread offsets of a partition to those that were counted.
+    fn wanted(&self, partition: i32, unread: Range<i64>) -> Result<Range<i64>, RedriveError> {
+        let Some(expected) = self.plan.expected else { return Ok(unread) };
+        match expected.positions.iter().find(|shown| shown.partition == partition) {
+            Some(shown) if shown.from == unread.start && shown.to <= unread.end => Ok(shown.from..shown.to),
+            Some(_) => Err(RedriveError::Changed),
+            None => Ok(unread.start..unread.start),
+        }
     }
 
     fn is_at_limit(&self) -> bool {
@@ -435,6 +483,9 @@ impl Run<'_> {
         self.batch.push(record);
         self.batch_bytes += bytes + size_of::<UnencodedRecord>();
         self.done.records += 1;
+        if self.done.origins.len() < MAX_LISTED {
+            self.done.origins.push(RecordOrigin { topic: part.topic.to_string(), partition: part.index, offset });
+        }
         *self.done.targets.entry(part.topic.to_string()).or_default() += 1;
         self.done.from_copies += u64::from(original.is_none());
         Ok(())

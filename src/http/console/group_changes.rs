@@ -8,7 +8,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use oncelog_client::ClientError;
-use oncelog_client::redrive::{self, RedriveError, RedriveRequest};
+use oncelog_client::redrive::{self, RedriveError, RedriveRequest, RedriveResult};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::ResourceKind;
 use oncelog_engine::coordinator::offsets::{OffsetLookup, OffsetReset};
@@ -77,6 +77,8 @@ struct SendBack {
     #[serde(default)]
     skip_lost: bool,
     max_records: Option<u64>,
+    /// The response to a dry run.
+    expected: Option<RedriveResult>,
 }
 
 #[derive(Deserialize)]
@@ -151,7 +153,7 @@ impl Console {
     }
 
     async fn redrive(&self, group: &str, asked: SendBack, caller: &Caller) -> ApiResult {
-        let SendBack { dry_run, skip_lost, max_records } = asked;
+        let SendBack { dry_run, skip_lost, max_records, expected } = asked;
         let _alone = self.redriving.try_lock().map_err(|_| ApiError::conflict("A redrive is running. Try again."))?;
         let plan = RedriveRequest {
             group,
@@ -159,6 +161,7 @@ impl Console {
             mode: if dry_run { redrive::RedriveMode::Count } else { redrive::RedriveMode::Send },
             skips_lost: skip_lost,
             max_records: max_records.unwrap_or(u64::MAX),
+            expected: expected.as_ref(),
             until: Instant::now() + REDRIVE_TIME,
             timeout_ms: self.transaction_timeout_ms(),
             max_batch_bytes: self.scans.max_decompressed_bytes,
