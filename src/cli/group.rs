@@ -1,12 +1,12 @@
 //! `oncelog group`: groups of all types with their offsets, lag and settings, on any Kafka broker.
 
-use super::dead_letters;
 use super::names::{self, GroupName};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use tokio::time::Instant;
 
 use oncelog_client::codes::{NON_EMPTY_GROUP, UNKNOWN_MEMBER_ID};
+use oncelog_client::dead_letters::loss_warning;
 use oncelog_client::{
     ClientError, ClusterClient, ConfigResource, HeldTask, Isolation, OffsetSpec, PartitionName, SettingOrigin,
     TopicSetting,
@@ -98,7 +98,9 @@ impl Group {
             GroupCommand::Settings { name } => broker.with_cluster(async |cluster| self.settings(cluster, name).await),
             GroupCommand::Set { name, changes } => broker.change(async |cluster| {
                 let said = changes.apply(cluster, ConfigResource::Group, name, as_json).await?;
-                dead_letters::warn_of_losses(cluster, name, changes.touch(TOPIC_CONFIG)).await;
+                if let Some(text) = loss_warning(cluster, name, changes.touch(TOPIC_CONFIG)).await {
+                    warn(&text);
+                }
                 Ok(said)
             }),
             GroupCommand::Redrive(redrive) => redrive.run(broker, as_json),
@@ -170,8 +172,10 @@ impl Group {
 
     async fn show(&self, cluster: &mut ClusterClient, name: &str) -> Result<String, String> {
         let output = describe(cluster, name).await.map_err(|failure| explain("group", name, &failure))?;
-        if output.kind == GroupType::Share.name() {
-            dead_letters::warn_of_losses(cluster, name, false).await;
+        if output.kind == GroupType::Share.name()
+            && let Some(text) = loss_warning(cluster, name, false).await
+        {
+            warn(&text);
         }
         if self.json {
             return json(&output);

@@ -13,7 +13,6 @@ mod completions;
 mod configure;
 mod consume;
 mod credentials;
-mod dead_letters;
 mod demo;
 mod dev_certs;
 mod dispatch;

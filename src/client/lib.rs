@@ -11,6 +11,7 @@ pub mod cluster;
 pub mod codes;
 pub mod connection;
 mod copying;
+pub mod dead_letters;
 pub mod dial;
 mod error;
 mod groups;

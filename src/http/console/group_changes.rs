@@ -8,11 +8,13 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use oncelog_client::ClientError;
+use oncelog_client::dead_letters::loss_warning;
 use oncelog_client::redrive::{self, RedriveError, RedriveRequest, RedriveResult};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::ResourceKind;
 use oncelog_engine::coordinator::offsets::{OffsetLookup, OffsetReset};
 use oncelog_engine::group::reset::{ResetTo, only_markers};
+use oncelog_engine::group::share::letters::TOPIC_CONFIG;
 use oncelog_engine::group::{GroupType, LeavingMember};
 use oncelog_engine::txn::ConsumerOffset;
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap};
@@ -54,11 +56,16 @@ pub(super) const ROUTES: &[HttpRoute] = &[
     CONSOLE.on("PATCH", "/v1/groups/{id}/settings", |console, caller, [id, ..], sent| {
         let settings: Settings = sent.json()?;
         let audit = Audit::of_refusal("change group settings", id).details(&written(&settings));
+        let has_changed_topic = settings.contains_key(TOPIC_CONFIG);
         let asked = config_change(ResourceKind::GROUP, id, settings)?;
         let letters = asked.dead_letter_topics().try_for_each(|topic| caller.needs_on_topic(Operation::Write, topic));
         let audited = asked.audited_topics().iter().try_for_each(|topic| caller.needs_on_topic(Operation::Read, topic));
         let allowed = caller.needs(Operation::AlterConfigs, ResourceType::Group, id).and(letters).and(audited);
-        change(audit, allowed, console.configure(sent.author, asked))
+        let configure = async move {
+            console.broker.change_configs(Some(sent.author), vec![asked], false).await?.pop().transpose()?;
+            console.reply(json!({ "done": true, "warning": console.loss_warning(id, has_changed_topic, caller).await }))
+        };
+        change(audit, allowed, configure)
     }),
     CONSOLE.on("POST", "/v1/groups/{id}/redrive", |console, caller, [id, ..], sent| {
         let asked: SendBack = sent.json()?;
@@ -150,6 +157,13 @@ impl Console {
             }
             Some(refusal) => Err(refusal.into()),
         }
+    }
+
+    async fn loss_warning(&self, group: &str, has_changed_topic: bool, caller: &Caller) -> Option<String> {
+        let (stream, serving) = self.connect_as(caller).ok()?;
+        let asking =
+            async { loss_warning(&mut super::send::client(stream).await.ok()?, group, has_changed_topic).await };
+        tokio::join!(Box::pin(asking), serving).0
     }
 
     async fn redrive(&self, group: &str, asked: SendBack, caller: &Caller) -> ApiResult {

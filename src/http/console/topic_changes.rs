@@ -141,11 +141,6 @@ impl Console {
         self.done()
     }
 
-    pub(super) async fn configure(&self, by: &ChangeAuthor, change: ChangeConfigs) -> ApiResult {
-        self.broker.change_configs(Some(by), vec![change], false).await?.pop().transpose()?;
-        self.done()
-    }
-
     /// Changes a topic's configs only with `may_delete` if it would lose records that it has now.
     async fn configure_checked(&self, by: &ChangeAuthor, name: &str, asked: CheckedChange) -> ApiResult {
         let topic = self.seen_topic(name, asked.topic_id)?;
