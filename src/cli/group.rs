@@ -14,7 +14,7 @@ use oncelog_client::{
 use oncelog_engine::coordinator::diagnosis::{Diagnosis, DiagnosisCause, GroupStatus};
 use oncelog_engine::group::GroupType;
 use oncelog_engine::group::audits::{AuditStatus, StoredAudit};
-use oncelog_engine::group::share::letters::TOPIC_CONFIG;
+use oncelog_engine::group::share::letters::{REDRIVE_SUFFIX, TOPIC_CONFIG};
 use oncelog_engine::group::streams::TaskRole;
 use oncelog_engine::{SortedMap, SortedSet};
 
@@ -117,6 +117,9 @@ impl Group {
             GroupCommand::Delete { name } => broker.change(async |cluster| {
                 if let Err(failure) = cluster.delete_group(name).await {
                     return Err(explain_with_absences(cluster, name, &failure).await);
+                }
+                if name.ends_with(REDRIVE_SUFFIX) {
+                    warn("the next redrive sends back every dead-letter record, including those that were sent before");
                 }
                 let deleted = GroupAction { group: name, action: "deleted" };
                 done(as_json, &deleted, &format!("group {} is deleted", escape(name)))
