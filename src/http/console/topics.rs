@@ -99,7 +99,7 @@ struct TopicJson {
 
 impl TopicJson {
     /// Offsets need Describe, counts need Read, and settings need DescribeConfigs. The size needs Read, or Describe on
-    /// the cluster as for DescribeLogDirs.
+    /// the cluster as for DescribeLogDirs. Only the latter shows who other clients are.
     fn redacted(mut self, caller: &Caller) -> Self {
         if !caller.may(Operation::Read, ResourceType::Topic, &self.name) {
             self.records = None;
@@ -108,6 +108,11 @@ impl TopicJson {
             self.aborted_readers.clear();
             self.size_bytes = self.size_bytes.filter(|_| caller.may_on_cluster(Operation::Describe));
             self.compaction = self.compaction.filter(|_| self.size_bytes.is_some());
+        }
+        if !caller.may_on_cluster(Operation::Describe) {
+            for reader in &mut self.aborted_readers {
+                (reader.client_id, reader.address) = (None, None);
+            }
         }
         if !caller.may(Operation::DescribeConfigs, ResourceType::Topic, &self.name) {
             self.settings.clear();
@@ -139,7 +144,7 @@ struct CompactionJson {
 #[derive(Serialize)]
 struct AbortedReaderJson {
     client_id: Option<String>,
-    address: String,
+    address: Option<String>,
     records: u64,
     last_unix_ms: i64,
 }
@@ -337,7 +342,7 @@ impl Console {
         readers.sort_by_key(|reader| Reverse(reader.last_wall_ms));
         let json = |reader: &AbortedReader| AbortedReaderJson {
             client_id: reader.client.client_id.clone(),
-            address: reader.client.address.clone(),
+            address: Some(reader.client.address.clone()),
             records: reader.records,
             last_unix_ms: reader.last_wall_ms,
         };
