@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tokio::io::DuplexStream;
 
 use oncelog_client::{ClientError, ClusterClient, KafkaProducer, PartitionName, UnencodedRecord, partition_for};
-use oncelog_engine::access::{Operation, ResourceType};
+use oncelog_engine::access::{Operation, Principal, ResourceType};
 use oncelog_engine::coordinator::describe::{KafkaTxnState, TxnDescription, TxnPrecondition};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Outcome, TopicId, TransactionalId};
@@ -64,7 +64,7 @@ struct NewRecord {
 }
 
 /// The responses to the latest requests with a `send_id`, the oldest first.
-pub(super) type Responses = VecDeque<((TopicId, u64), Value)>;
+pub(super) type Responses = VecDeque<((Principal, TopicId, u64), Value)>;
 
 /// The client whose default partitioner chooses the partition of a key.
 #[derive(Clone, Copy, Default, Deserialize)]
@@ -173,7 +173,7 @@ impl TryFrom<WrittenPayload> for Payload {
 impl Console {
     async fn send(self: &Arc<Self>, topic: &str, new: NewRecord, caller: &Caller) -> ApiResult {
         let topic_id = self.topic(topic)?.id;
-        let id = new.send_id.filter(|_| !new.dry_run).map(|id| (topic_id, id));
+        let id = new.send_id.filter(|_| !new.dry_run).map(|id| (caller.acting_as(), topic_id, id));
         let produce = async {
             let (stream, serving) = self.connect_as(caller)?;
             tokio::join!(Box::pin(self.produce(stream, topic, new, caller)), serving).0
