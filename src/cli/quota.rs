@@ -2,7 +2,7 @@
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
-use oncelog_config::units::size_bytes;
+use oncelog_config::units::byte_rate;
 use serde::Serialize;
 
 use oncelog_client::ClusterClient;
@@ -75,8 +75,7 @@ pub(crate) struct Entity {
 
 fn rate(text: &str) -> Result<(String, u64), String> {
     let (key, value) = values::setting(text)?;
-    let bytes = size_bytes(value.trim_end_matches("/s")).and_then(|bytes| u64::try_from(bytes).ok());
-    Ok((key, bytes.ok_or("write a whole number of bytes per second, or a size such as 10MiB or 5MB")?))
+    Ok((key, byte_rate(&value).ok_or("write a whole number of bytes per second, or a size such as 10MiB or 5MB")?))
 }
 
 /// The name of each part of an entity. A default has none.

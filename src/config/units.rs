@@ -31,6 +31,11 @@ pub fn size_bytes(text: &str) -> Option<i64> {
     i64::try_from(digits.checked_mul(unit_bytes)? / scale).ok()
 }
 
+/// Parses bytes per second, such as `10MiB` or `5 MB/s`.
+pub fn byte_rate(text: &str) -> Option<u64> {
+    u64::try_from(size_bytes(text.trim().trim_end_matches("/s"))?).ok()
+}
+
 /// Parses a quantity with a unit, for a setting that counts in `unit`. It must be a whole number of those.
 pub(super) fn in_unit(unit: &str, text: &str) -> Option<i64> {
     let unit_ms = match unit {

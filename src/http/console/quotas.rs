@@ -1,7 +1,7 @@
 //! Lists and changes the quotas of users and client ids.
 
 use oncelog_admin_api::{DEFAULT_LIMIT, ListPage, MAX_LIMIT};
-use oncelog_config::units::size_bytes;
+use oncelog_config::units::byte_rate;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -57,8 +57,7 @@ impl Console {
         let mut operations = Vec::new();
         for (key, text) in rates {
             let wrong = || ApiError::invalid(format!("{key} is {text:?}: write bytes per second, such as 10MiB."));
-            let given = Some(text.trim().to_ascii_lowercase()).filter(|text| !text.is_empty());
-            let rate = given.map(|text| size_bytes(&text).ok_or_else(wrong)).transpose()?;
+            let rate = (!text.trim().is_empty()).then(|| byte_rate(&text).ok_or_else(wrong)).transpose()?;
             operations.push((key, rate.map(|rate| rate as f64)));
         }
         let change = QuotaChange { entity: entity.into_iter().collect(), operations };
