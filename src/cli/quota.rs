@@ -60,7 +60,7 @@ pub(crate) enum QuotaCommand {
 #[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
 pub(crate) struct Entity {
     /// For this user
-    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long, value_name = "NAME", value_parser = super::user::name)]
     of_user: Option<String>,
     /// For each user without a quota of their own
     #[arg(long, conflicts_with = "of_user")]

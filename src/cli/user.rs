@@ -129,7 +129,8 @@ fn read_password(file: Option<&Path>) -> Result<Secret, String> {
     Secret::from_line(&text).map_err(|why| format!("standard input {why}: {ADVICE}"))
 }
 
-fn name(text: &str) -> Result<String, &'static str> {
+pub(super) fn name(text: &str) -> Result<String, &'static str> {
+    let text = text.trim();
     Some(text.strip_prefix("User:").unwrap_or(text).to_owned()).filter(|name| !name.is_empty()).ok_or("write a name")
 }
 
