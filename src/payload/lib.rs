@@ -87,8 +87,8 @@ pub struct SchemaFramed {
 pub enum ValueMeaning {
     /// No registry is set.
     Unknown,
-    /// `json` is one line.
-    Decoded { format: &'static str, json: String, is_encrypted: bool },
+    /// `json` is one line. `message` names a Protobuf message other than the schema's first.
+    Decoded { format: &'static str, json: String, is_encrypted: bool, message: Option<String> },
     /// Holds the end of a sentence that begins with "not decoded:".
     Undecoded(String),
     /// The same, but the registry may give the schema later.
@@ -138,8 +138,9 @@ pub fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
 }
 
 fn meaning(schema: &Schema, is_encrypted: bool, body: &[u8]) -> ValueMeaning {
+    let message = if let Schema::Protobuf(file) = schema { protobuf::later_message(file, body) } else { None };
     match schema.decode(body) {
-        Ok(json) => ValueMeaning::Decoded { format: schema.format(), json, is_encrypted },
+        Ok(json) => ValueMeaning::Decoded { format: schema.format(), json, is_encrypted, message },
         Err(flaw) => ValueMeaning::Undecoded(flaw.to_string()),
     }
 }

@@ -79,6 +79,8 @@ struct Excerpt {
 struct SchemaJson {
     id: i32,
     format: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<String>,
     /// Its text is JSON.
     decoded: Option<Excerpt>,
     error: Option<String>,
@@ -168,7 +170,8 @@ impl Excerpt {
                 }
                 ValueMeaning::Undecoded(why) | ValueMeaning::Unanswered(why) => (None, None, Some(why.clone())),
             };
-            Box::new(SchemaJson { id: *id, format, decoded, error })
+            let message = if let ValueMeaning::Decoded { message, .. } = meaning { message.clone() } else { None };
+            Box::new(SchemaJson { id: *id, format, message, decoded, error })
         });
         Self { schema, ..Self::of(bytes, max, search) }
     }

@@ -114,8 +114,8 @@ struct Payload {
 
 enum Encoding {
     AsGiven,
-    /// The bytes are JSON for the latest schema of this subject.
-    Subject(String),
+    /// The bytes are JSON for the latest schema of this subject, and for this Protobuf message unless the subject names one.
+    Subject(String, Option<String>),
     /// The bytes are kept unless this JSON is an edit of what they mean.
     Decoded {
         schema_id: i32,
@@ -130,6 +130,7 @@ struct WrittenPayload {
     _size: Option<usize>,
     schema: Option<WrittenSchema>,
     subject: Option<String>,
+    message: Option<String>,
     text: Option<String>,
     base64: Option<String>,
     #[serde(default)]
@@ -162,7 +163,7 @@ impl TryFrom<WrittenPayload> for Payload {
         let decoded = written.schema.and_then(|schema| Some((schema.id, schema.decoded.filter(|it| !it.cut)?.text)));
         let encoding = match (written.subject, decoded) {
             (Some(_), Some(_)) => return Err("bytes take either a subject or a decoded value".to_owned()),
-            (Some(subject), None) => Encoding::Subject(subject),
+            (Some(subject), None) => Encoding::Subject(subject, written.message),
             (None, Some((schema_id, json))) => Encoding::Decoded { schema_id, json },
             (None, None) => Encoding::AsGiven,
         };
@@ -204,11 +205,13 @@ impl Console {
         let registry = || self.registry.as_ref().ok_or_else(|| wrong("console.schema_registry is not set".to_owned()));
         let _turn = match encoding {
             Encoding::AsGiven => None,
-            Encoding::Subject(_) | Encoding::Decoded { .. } => Some(self.scans.turn_to_encode().await?),
+            Encoding::Subject(..) | Encoding::Decoded { .. } => Some(self.scans.turn_to_encode().await?),
         };
         let (encoder, edit) = match encoding {
             Encoding::AsGiven => return Ok(Some(bytes)),
-            Encoding::Subject(subject) => (registry()?.encoder_of_subject(&subject).await, None),
+            Encoding::Subject(subject, message) => {
+                (registry()?.encoder_of_subject(&subject).await.map(|it| it.or_message(message)), None)
+            }
             Encoding::Decoded { schema_id, json } => {
                 (registry()?.encoder_of_id(schema_id, topic, part).await, Some(json))
             }

@@ -60,6 +60,12 @@ impl SchemaEncoder {
         Ok(Self { id, schema: Schema::parse(kind, text, &[], Purpose::Writing, &mut Parts::default())?, message: None })
     }
 
+    /// Writes this Protobuf message, unless the subject has named one.
+    #[must_use]
+    pub fn or_message(self, name: Option<String>) -> Self {
+        Self { message: self.message.or(name), ..self }
+    }
+
     /// The text is JSON. Only if the schema allows nothing but a string, that may lack its quotes.
     pub fn encode(&self, text: &[u8]) -> Result<Vec<u8>, String> {
         let text = str::from_utf8(text).map_err(|_| "it is not UTF-8, so it cannot be JSON")?;

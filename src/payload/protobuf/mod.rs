@@ -115,6 +115,12 @@ pub(crate) fn read_kinds(file: &File, body: &mut &[u8]) -> Vec<MessageDescriptor
     read_path(body).map(|path| message_types(file, &path)).unwrap_or_default()
 }
 
+/// Returns the name of a body's message, unless that is the first of the file.
+pub(crate) fn later_message(file: &File, mut body: &[u8]) -> Option<String> {
+    let kind = read_kinds(file, &mut body).into_iter().next()?;
+    (kind != file.descriptor.messages().next()?).then(|| kind.full_name().to_owned())
+}
+
 /// In place of a path, Apicurio's serializer writes a message with its length, whose field 1 is the name.
 fn read_name<'a>(file: &File, mut body: &'a [u8]) -> Option<(MessageDescriptor, &'a [u8])> {
     let length = usize::try_from(decode_varint(&mut body).ok()?).ok()?;

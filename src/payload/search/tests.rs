@@ -105,7 +105,7 @@ fn another_notation_is_refused_with_ours() {
 #[test]
 fn what_a_schema_hides_is_no_miss() {
     let decoded = |format, is_encrypted| {
-        Some(ValueMeaning::Decoded { format, json: r#"{"order_id":5}"#.to_owned(), is_encrypted })
+        Some(ValueMeaning::Decoded { format, json: r#"{"order_id":5}"#.to_owned(), is_encrypted, message: None })
     };
     for (condition, value, header, meaning, verdict) in [
         ("orderId=5", "", "h", decoded("Protobuf", false), Match),
