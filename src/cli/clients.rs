@@ -35,7 +35,7 @@ pub(crate) fn run(args: &Clients, admin: &AdminEndpoint) -> Result<String, Strin
     let body = call_admin(admin, &request, RESPONSE_TIMEOUT).map_err(AdminError::with_advice)?.success()?;
     let found: ClientPage = parse_body(&body)?;
     if !found.is_complete || found.page.total > found.page.items.len() {
-        warn("there are more clients than the broker lists");
+        warn("some clients or some of their topics may be missing");
     }
     if args.json {
         return json(&found);

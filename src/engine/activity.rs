@@ -9,6 +9,8 @@ use crate::{Offset, PartitionId, SortedMap, TopicId, TopicName};
 const LATELY_MS: i64 = 600_000;
 /// The most topics, and the most partitions, that are noted for one connection.
 const MAX_NOTED: usize = 128;
+/// A consumer that gets no records has its topics noted this often, because it may ask for thousands.
+const POLL_NOTE_MS: i64 = 5_000;
 /// A rebalance or a single abort explains fewer rewinds than this.
 const MIN_REWINDS: u32 = 3;
 /// Rewinds are over after this time without another. A program may wait five minutes between its tries.
@@ -21,6 +23,9 @@ const SUMMARY_BYTES: usize = 160;
 pub struct ClientActivity {
     topics: SortedMap<TopicId, TopicUse>,
     sent: SortedMap<PartitionId, Sent>,
+    /// When a topic was last left out for lack of room.
+    left_out_mono_ms: Option<i64>,
+    next_poll_mono_ms: i64,
 }
 
 #[derive(Debug)]
@@ -77,7 +82,23 @@ impl ClientActivity {
         if self.topics.len() < MAX_NOTED {
             let used = TopicUse { name: topic.name.clone(), wrote_mono_ms: None, read_mono_ms: None };
             *time(self.topics.entry(topic.id).or_insert(used)) = Some(mono_ms);
+        } else {
+            self.left_out_mono_ms = Some(mono_ms);
         }
+    }
+
+    /// Whether the topics that a consumer asks for should be noted now. If so, the next time is some seconds later.
+    pub fn takes_poll(&mut self, mono_ms: i64) -> bool {
+        let is_due = mono_ms >= self.next_poll_mono_ms;
+        if is_due {
+            self.next_poll_mono_ms = mono_ms.saturating_add(POLL_NOTE_MS);
+        }
+        is_due
+    }
+
+    /// Whether its summary has every topic.
+    pub fn is_complete(&self, mono_ms: i64) -> bool {
+        !is_recent(self.left_out_mono_ms, mono_ms)
     }
 
     /// Notes that the records from the offset `from` up to `end` were fetched. Returns whether that is a [`ConsumerRewind`].
@@ -156,7 +177,7 @@ impl ClientSummary {
 pub struct ClientList {
     /// They are sorted by identity.
     pub items: Vec<ClientSummary>,
-    /// Whether no client was left out for lack of room.
+    /// Whether no client and no topic of one may be missing.
     pub is_complete: bool,
     /// Only a follower's report has them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

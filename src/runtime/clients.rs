@@ -107,12 +107,19 @@ impl ClientRegistry {
         open.chain(closed.into_iter().filter_map(move |connection| connection.summary(false, mono_ms)))
     }
 
+    fn is_own_complete(&self, mono_ms: i64) -> bool {
+        let closed = self.closed.lock().clone();
+        let may_have_dropped = closed.get(MAX_CLOSED - 1).is_some_and(|last| last.summary(false, mono_ms).is_some());
+        !may_have_dropped && self.all_open().iter().chain(&closed).all(|it| it.activity().is_complete(mono_ms))
+    }
+
     /// Encodes a follower's list for its leader.
     pub fn report(&self, mono_ms: i64) -> String {
         let mut rewinds = self.own_rewinds(mono_ms);
         rewinds.truncate(REPORTED_REWINDS);
         rewinds.iter_mut().for_each(|(_, all)| all.truncate(REPORTED_REWINDS));
-        ClientList { rewinds, ..ClientList::of(self.own(mono_ms), REPORT_BYTES) }.encode()
+        let list = ClientList::of(self.own(mono_ms), REPORT_BYTES);
+        ClientList { rewinds, is_complete: list.is_complete && self.is_own_complete(mono_ms), ..list }.encode()
     }
 
     pub fn take_report(&self, follower: [u8; 32], report: String) {
@@ -121,11 +128,14 @@ impl ClientRegistry {
         reports.insert(follower, (Instant::now(), report.into()));
     }
 
-    /// Lists the clients of all brokers that `keeps` accepts. It can take some milliseconds.
-    pub fn list(&self, keeps: &dyn Fn(&ClientSummary) -> bool, mono_ms: i64) -> ClientList {
+    /// Lists the clients of all brokers that `keeps` accepts. It can take some milliseconds. A new leader lacks the
+    /// reports of its `followers` for a moment.
+    pub fn list(&self, keeps: &dyn Fn(&ClientSummary) -> bool, followers: usize, mono_ms: i64) -> ClientList {
         let reported: Vec<Option<ClientList>> =
             self.current_reports().iter().map(|it| ClientList::decode(it)).collect();
-        let are_complete = reported.iter().all(|list| list.as_ref().is_some_and(|list| list.is_complete));
+        let are_complete = reported.len() >= followers
+            && self.is_own_complete(mono_ms)
+            && reported.iter().all(|list| list.as_ref().is_some_and(|list| list.is_complete));
         let all = self.own(mono_ms).chain(reported.into_iter().flatten().flat_map(|list| list.items));
         let list = ClientList::of(all.filter(keeps), LIST_BYTES);
         ClientList { is_complete: list.is_complete && are_complete, ..list }

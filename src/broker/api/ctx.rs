@@ -11,8 +11,9 @@ use oncelog_runtime::reading::FetchReader;
 use parking_lot::Mutex;
 
 use oncelog_config::{Config, ListenerName};
+use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::activity::ClientActivity;
-use oncelog_engine::catalog::Topic;
+use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::group::audits::AUDIT_CLIENT_ID;
 use oncelog_engine::history::READER_CLIENT_ID;
@@ -166,6 +167,19 @@ impl Call {
     pub(super) fn note_topic(&self, reader: &FetchReader, topic: &Topic, note: fn(&mut ClientActivity, &Topic, i64)) {
         if let Some(listed) = self.peer.state.listed.get() {
             note(&mut listed.activity(), topic, reader.clock().latest_us() / 1_000);
+        }
+    }
+
+    /// Notes the topics that a consumer asks for and may read, whether or not they have new records.
+    pub(super) fn note_polled(&self, reader: &FetchReader, asked: impl FnOnce(&Catalog) -> Vec<&Arc<Topic>>) {
+        let mono_ms = reader.clock().latest_us() / 1_000;
+        if self.peer.state.listed.get().is_some_and(|listed| listed.activity().takes_poll(mono_ms)) {
+            let rights = self.rights_in(reader);
+            for topic in asked(&reader.catalog()) {
+                if rights.allow(Operation::Read, ResourceType::Topic, topic.name.as_str()) {
+                    self.note_topic(reader, topic, ClientActivity::read);
+                }
+            }
         }
     }
 

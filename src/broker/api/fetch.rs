@@ -80,6 +80,9 @@ pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
     let wanted = session.session().map_or(Wanted::Listed(&named), Wanted::InSession);
     let probed = wanted.all().filter(|_| !call.is_own_command());
     ctx.reader.probe_fetch(probed.map(|one| (&one.topic, one.index, one.position.offset)));
+    call.note_polled(ctx.reader, |catalog| {
+        wanted.all().filter_map(|one| Named::from(&one.topic).lookup(catalog)).collect()
+    });
     let found = match isolation {
         Ok(isolation) => {
             fetch(ctx, call, wanted, &mut watch, &nodes, isolation, &limits.at_most(quota.max_bytes())).await

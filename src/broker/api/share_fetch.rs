@@ -71,6 +71,8 @@ async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareRes
     let lock_duration_ms = view.settings.lock_duration_ms;
     let mut throttle_ms = 0;
     if epoch != ShareSessionEpoch::Close && limits.max_records > 0 && limits.max_bytes > 0 {
+        let parts = view.positions.iter().map(|(part, _)| *part);
+        call.note_polled(ctx.broker.reader(), |catalog| parts.filter_map(|part| Some(catalog.part(part)?.0)).collect());
         let quota = FetchQuota::of(ctx.broker.reader(), call);
         throttle_ms = quota.held_back().unwrap_or(0);
         if throttle_ms == 0 {

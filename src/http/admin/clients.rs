@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use oncelog_admin_api::ClientPage;
-use oncelog_admin_api::{DEFAULT_LIMIT, ListPage, MAX_LIMIT};
+use oncelog_admin_api::{ClientPage, DEFAULT_LIMIT, ListPage, MAX_LIMIT, MemberView};
 use oncelog_engine::access::Operation;
 use oncelog_engine::activity::ClientSummary;
 use oncelog_runtime::waiting::futures::blocking;
@@ -23,11 +22,14 @@ pub(super) const ROUTES: &[HttpRoute] = &[BOTH.get("/v1/clients", |site, caller,
 async fn list(site: &Site, caller: &Caller, topic: Option<String>, limit: usize) -> ApiResult {
     let broker = Arc::clone(&site.ops()?.broker);
     let catalog = broker.catalog();
+    let members = broker.leadership().map(|leadership| super::cluster::cluster_view(leadership).members);
+    let serves = |member: &&MemberView| member.role == "follower" && !["joining", "refused"].contains(&&*member.state);
+    let followers = members.iter().flatten().filter(serves).count();
     let list = blocking(move || {
         let uses = |client: &ClientSummary| {
             topic.as_ref().is_none_or(|topic| client.wrote.contains(topic) || client.read.contains(topic))
         };
-        broker.connected().clients.list(&uses, broker.clock().mono_ms())
+        broker.connected().clients.list(&uses, followers, broker.clock().mono_ms())
     });
     let mut list = list.await.map_err(ApiError::internal)?;
     let total = list.items.len();

@@ -52,3 +52,17 @@ fn rare_software_shares_one_series() {
         (0..53).map(|version| with_software(broker.connect(), "kgo", &version.to_string())).collect();
     assert_eq!(series(&broker, "oncelog_client_connections{software=\"(other)\",version=\"(other)\"}"), 3.0);
 }
+
+#[test]
+fn a_consumer_of_a_quiet_topic_is_listed_and_a_list_that_lacks_topics_says_so() {
+    let broker = TestBroker::start();
+    let mut client = broker.connect().named(Some("patient"));
+    assert_eq!(client.create_topic("quiet", 1), 0);
+    client.call(11, &fetch_request("quiet", 0, 0, Isolation::ReadCommitted));
+    let listed = broker.get("clients?topic=quiet");
+    assert_eq!((column(&listed["items"], "client_id"), &listed["is_complete"]), (json!(["patient"]), &json!(true)));
+    for topic in (0..128).map(|number| format!("t{number}")) {
+        assert_eq!((client.create_topic(&topic, 1), client.produce(&topic, 0, None, &Batch::plain(1)).code), (0, 0));
+    }
+    assert_eq!(fields(&broker.get("clients?topic=t127"), "total is_complete"), json!([0, false]));
+}
