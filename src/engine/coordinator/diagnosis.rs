@@ -149,6 +149,11 @@ impl PartitionLag {
 
 pub type PartitionLags = SortedMap<PartitionId, PartitionLag>;
 
+/// Returns the age of a group's oldest unread record, if that is known in every partition.
+pub fn lag_age_ms(lags: &PartitionLags) -> Option<i64> {
+    lags.values().try_fold(0, |oldest, lag| Some(lag.age_ms()?.max(oldest)))
+}
+
 /// An open transaction that carries offsets of a group. No consumer can start on their partitions until it ends (T-821).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct PendingTxn {
@@ -336,7 +341,7 @@ impl GroupStatus {
     #[must_use]
     pub fn with_lags(mut self, lags: &PartitionLags, catalog: &Catalog) -> Self {
         self.lag = lags.values().map(|lag| lag.lag_stable).sum();
-        self.lag_age_ms = lags.values().try_fold(0, |oldest, lag| Some(lag.age_ms()?.max(oldest)));
+        self.lag_age_ms = lag_age_ms(lags);
         for (part, _) in lags.iter().filter(|(_, lag)| lag.lag_stable == Some(0)) {
             self.finished.extend(catalog.part(*part).map(|(topic, index)| (topic.name.to_string(), index)));
         }

@@ -9,7 +9,9 @@ use tokio::time::Instant;
 use oncelog_admin_api::{BlockingTxn, ListPage};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::{Catalog, ConfigSource, ConfigValue};
-use oncelog_engine::coordinator::diagnosis::{Diagnosis, DiagnosisCause, PartitionLag, PartitionLags, PendingTxn};
+use oncelog_engine::coordinator::diagnosis::{
+    Diagnosis, DiagnosisCause, PartitionLag, PartitionLags, PendingTxn, lag_age_ms,
+};
 use oncelog_engine::coordinator::groups::AssignmentMode;
 use oncelog_engine::coordinator::offsets::GroupProgress;
 use oncelog_engine::group::GroupType;
@@ -53,6 +55,7 @@ struct GroupJson<Members> {
     topics: SortedSet<String>,
     #[serde(flatten)]
     lag: PartitionLag,
+    lag_age_ms: Option<i64>,
 }
 
 #[derive(Serialize)]
@@ -82,6 +85,7 @@ struct OffsetJson<'a> {
     high_watermark: Option<Offset>,
     #[serde(flatten)]
     lag: PartitionLag,
+    lag_age_ms: Option<i64>,
     owner: Option<&'a str>,
     pending_txn: Option<&'a str>,
     holder: Option<&'a BlockingTxn>,
@@ -159,6 +163,7 @@ impl Console {
                 last_stable_offset: ends.map(|ends| ends.last_stable),
                 high_watermark: ends.map(|ends| ends.high_watermark),
                 lag: *lag,
+                lag_age_ms: lag.age_ms(),
                 owner: owners.get(part).copied(),
                 pending_txn: group.pending.get(part).and_then(|txn| txn.transactional_id.as_deref()),
                 holder: holders.get(&(topic.name.as_str(), partition)).and_then(|holder| holder.as_ref()),
@@ -283,5 +288,6 @@ fn summary<Members>(
             left_records: sum(|lag| lag.left_records),
             ..PartitionLag::default()
         },
+        lag_age_ms: lag_age_ms(lags),
     }
 }
