@@ -74,9 +74,9 @@ fn each_kind_of_state_is_refused_at_its_limit_and_leaves_room_for_transactions()
         assert!((400_000.0..=700_000.0).contains(&before), "case {case}: {before}");
         server.kill();
         server.start_again();
+        assert_eq!(used(&server), if is_stored { before } else { 0.0 }, "case {case} after a restart");
         let mut client = server.connect();
         let producer = client.owner("id");
-        assert_eq!(used(&server), if is_stored { before } else { 0.0 }, "case {case} after a restart");
         assert_eq!(client.add_partitions("id", producer, &[("t", 0)]), [0]);
         client.end_txn_surely("id", producer, true);
     }

@@ -1,6 +1,7 @@
 //! What the broker writes to `__transactions` beside entries, and that it writes each record once (T-631 to T-637).
 
 use oncelog_config::DeclaredTopic;
+use oncelog_test_support::error_codes::PRODUCER_FENCED;
 use serde_json::{Value, json};
 
 use crate::broker::TestBroker;
@@ -252,6 +253,20 @@ fn a_program_that_leaves_between_transactions_and_comes_back_fences_nobody_t_637
         process(&mut broker.connect(), "id", end);
     }
     assert_eq!(moves(&broker), json!([["id", [[0, null, 1]], null], ["id", [[0, 1, 2]], null]]));
+}
+
+#[test]
+fn an_idle_producer_that_a_namesake_fences_after_a_restart_is_on_record_t_637() {
+    let (mut broker, mut client) = with_input(|_| {});
+    let idle = client.owner("id");
+    broker.stop();
+    broker.start_again(|_| {});
+    broker.connect().owner("id");
+    assert_eq!(broker.connect().add_partitions("id", idle, &[("in", 0)]), [PRODUCER_FENCED]);
+    let told: Vec<Value> = records(&broker).iter().map(|it| fields(it, "fenced producer")).collect();
+    assert_eq!(told, [json!(["takeover", [idle.id, idle.epoch]])]);
+    let stale = &broker.get("fencings")["items"][0];
+    assert!(stale["reason"] == "StaleEpoch" && stale["old_client"]["address"].is_string(), "{stale}");
 }
 
 #[test]

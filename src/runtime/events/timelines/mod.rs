@@ -136,9 +136,7 @@ impl TxnTimelines {
         let FencingEvent { old, new, reason, now, .. } = *fencing;
         let id = fencing.id.clone();
         let client = fencing.new_client.clone();
-        // For a stale request, the client that last used the id is its new owner.
-        let old_client = fencing.old_client.as_ref().filter(|_| reason != FencingReason::StaleEpoch);
-        let old_client = old_client.map(|last| Arc::clone(&last.client));
+        let old_client = fencing.old_client.as_ref().map(|last| Arc::clone(&last.client));
         self.add_fencing(PastFencing {
             wall_ms: now.wall_ms,
             id,

@@ -37,6 +37,8 @@ pub(super) struct HistoryProgress {
     awaited_since_mono_ms: Option<i64>,
     /// The moves of the topic's log start that wait, each with the `taken_end` of its arrival.
     trims: Vec<(MoveLogStart, Option<u64>)>,
+    /// The time of this run's first turn.
+    pub(super) began_wall_ms: Option<i64>,
 }
 
 /// Whether a decision is stored with its entry.
@@ -81,12 +83,14 @@ impl Coordinator {
 
     /// Records who took the id. A timeout needs no record beside its entry. A producer that aborts its own transaction by
     /// InitProducerId fences nobody, and neither does a program that has left between transactions and comes back.
+    /// Whether it has left is not known if this run has not seen it.
     pub(super) fn record_fencing(&mut self, fencing: &FencingEvent, author: Option<&ChangeAuthor>) {
         let FencingEvent { id, old, new, reason, old_client, new_client, aborts, now } = fencing;
+        let was_seen = old_client.as_ref().map(|last| last.seen_wall_ms) >= self.history.began_wall_ms;
         let old_client = old_client.as_ref().map(|last| &*last.client);
         let previous = self.events.previous_client(fencing);
         let (fenced, by) = match new_client.as_deref() {
-            Some(_) if previous == Some(PreviousClient::Same) && !aborts => return,
+            Some(_) if previous == Some(PreviousClient::Same) && was_seen && !aborts => return,
             Some(client) if Some(client) == old_client => return,
             Some(client) => (FenceCause::Takeover, Some(HistoryClient::from(client))),
             None if *reason == FencingReason::TimeoutBump => return,

@@ -272,6 +272,7 @@ impl Coordinator {
     ) -> Result<CoordinatorTurn, StoreError> {
         let now = self.clock.serving_time(now);
         self.turns += 1;
+        self.history.began_wall_ms.get_or_insert(now.wall_ms);
         self.events.log_suppressed(now);
         let mut turn = CoordinatorTurn::default();
         let written_before = self.store.written();
