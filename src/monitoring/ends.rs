@@ -73,16 +73,17 @@ impl BrokerMonitor {
         self.ends_cache.queued.send_modify(|queued| queued.extend(parts));
     }
 
-    /// Returns the published offsets of loaded partitions, and the cached offsets of the others.
+    /// Returns the published offsets of open partitions, and the cached offsets of those that were never loaded.
     pub(super) fn known_ends(&self, parts: &[PartitionId]) -> SortedMap<PartitionId, LogEnds> {
         let partitions = &self.broker.router().partitions;
         let mut unloaded = self.ends_cache.unloaded.lock();
         let known = |part: &PartitionId| {
-            let served = partitions.slot(*part).and_then(|slot| LogEnds::served(&slot.shared));
-            if served.is_some() {
-                unloaded.remove(part);
+            let slot = partitions.slot(*part)?;
+            if slot.shared.is_unloaded() {
+                return Some((*part, unloaded.get(part)?.clone()));
             }
-            Some((*part, served.or_else(|| unloaded.get(part).cloned())?))
+            unloaded.remove(part);
+            Some((*part, LogEnds::served(&slot.shared)?))
         };
         parts.iter().filter_map(known).collect()
     }

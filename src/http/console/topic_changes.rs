@@ -174,6 +174,9 @@ impl Console {
             }
         }
         let ends = self.ops.monitor.ends_of(topic.parts.clone()).await;
+        if topic.parts.iter().any(|part| self.broker.router().partitions.damages().has(*part)) {
+            return Ok(true);
+        }
         for part in topic.parts.iter().filter(|part| ends.get(*part).is_none_or(|ends| ends.offsets() > 0)) {
             let Ok(log) = self.broker.reader().readable_with_acknowledged(*part).await else { return Ok(true) };
             if let Some(age_ms) = stricter.older_than_ms {

@@ -5,7 +5,9 @@
 use std::fs;
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::PathBuf;
+use std::sync::Arc;
 
+use oncelog_store::faults::{DiskFault, DiskFaultRule, DiskFaults, FaultyDisk, Operation};
 use oncelog_test_support::child::side_by_side;
 use oncelog_test_support::error_codes::KAFKA_STORAGE_ERROR;
 
@@ -235,4 +237,25 @@ fn a_lost_object_is_reported_by_every_leader_until_it_is_put_back() {
         await_reported(&broker, &[]);
         assert_eq!(broker.connect().read_all("t", 0, ReadCommitted).len(), 1);
     }
+}
+
+#[test]
+fn a_partition_that_was_empty_when_it_was_closed_is_not_taken_for_empty_once_it_is_damaged() {
+    let mut broker = TestBroker::start();
+    assert_eq!(broker.connect().create_topic("t", 1), 0);
+    broker.stop();
+    let faults = DiskFaults::default();
+    let own = faults.clone();
+    broker.start_again(|parts| parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own))));
+    let end = || console(&broker, "topics/t/records?limit=0")["partitions"][0]["high_watermark"].clone();
+    assert_eq!(end(), 0);
+    let mut client = broker.connect();
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(3)).code, 0);
+    // After a write that has failed, the partition is read again.
+    faults.add(DiskFaultRule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
+    faults.add(DiskFaultRule::always(Operation::List, "t-0", DiskFault::Io));
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, KAFKA_STORAGE_ERROR);
+    await_reported(&broker, &[0]);
+    let stricter = r#"{"dry_run": true, "settings": {"cleanup.policy": "compact"}}"#;
+    assert_eq!(broker.call("POST /v1/topics/t/settings", stricter, 200)["deletes_records"], true);
 }
