@@ -29,6 +29,7 @@ use tokio::time::Instant;
 
 use oncelog_client::PartitionName;
 use oncelog_engine::access::ResourceType;
+use oncelog_engine::group::GroupType;
 pub use oncelog_engine::group::audits::FindingVerdict;
 use oncelog_engine::group::audits::{AuditAcceptance, StoredAudit};
 use oncelog_engine::{Offset, RecordLocation, SortedMap, SortedSet};
@@ -193,6 +194,10 @@ impl<'a> GroupAudit<'a> {
     ) -> Result<Self, LineageError> {
         let AuditQuestion { group, rule, .. } = question;
         let committed = reader.cluster.all_committed(group).await?;
+        if committed.is_empty() && reader.cluster.group(group).await.is_ok_and(|it| it.kind == GroupType::Share) {
+            let why = format!("{group:?} is a share group, and an audit covers only groups that commit offsets");
+            return Err(LineageError::Unanswerable(why));
+        }
         let offsets_taken = Instant::now();
         let read: SortedSet<String> = committed.keys().map(|part| part.topic.to_string()).collect();
         let named = rule.inputs.iter().chain(&rule.results);
