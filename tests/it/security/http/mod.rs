@@ -3,6 +3,7 @@
 mod admin;
 mod defaults;
 mod lineage;
+mod names;
 mod rights;
 mod sessions;
 
