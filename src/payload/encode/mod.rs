@@ -89,7 +89,9 @@ impl SchemaEncoder {
                 self.id
             ));
         };
-        let original = self.decode(stored)?;
+        let elsewhere =
+            |why| format!("{why}; if they come from another schema context, write the value with a subject");
+        let original = self.decode(stored).map_err(elsewhere)?;
         if self.checked(decoded, |_| Ok(mean_the_same(&original, decoded)))? {
             return Ok(stored.to_vec());
         }
