@@ -49,7 +49,7 @@ export async function change(method, path, body = {}) {
   const headers = { 'Content-Type': 'application/json', 'X-Oncelog-Operator': 'console' };
   // Under the page's own policy, no-referrer, some browsers send "Origin: null", which the broker refuses.
   const answer = await exchange(relative(path, {}), { method, headers, body: JSON.stringify(body), referrerPolicy: 'same-origin', signal: AbortSignal.timeout(CHANGE_TIMEOUT_MS) },
-    'The broker does not respond. It may still have made the change, so check before you try again.');
+    `The broker does not respond.${'dry_run' in body && body.dry_run ? '' : ' It may still have made the change, so check before you try again.'}`);
   if (!answer.dry_run) open.forEach((one) => one.again());
   return answer;
 }
@@ -203,7 +203,7 @@ export function useLongAsk(path, query) {
 }
 
 /**
- * Previews a change. It is repeated only when `needs` change, so its figures stay while the log grows.
+ * Previews a change. Once it has worked, it is repeated only when `needs` change, so its figures stay while the log grows.
  * @param {string} path @param {object | null} body null: nothing is asked @param {unknown[]} needs
  */
 export function useDryRun(path, body, needs) {
@@ -212,8 +212,15 @@ export function useDryRun(path, body, needs) {
   const state = useMemo(() => /** @type {Preview} */ ({ answer: null, refused: null }), needs);
   const [, redraw] = useState(0);
   useEffect(() => {
-    if (!body) return;
-    change('POST', path, { ...body, dry_run: true }).then((answer) => { state.answer = answer; }, (refused) => { state.refused = refused; }).finally(() => redraw((n) => n + 1));
+    let isWanted = true;
+    const run = async () => {
+      if (!body || !isWanted) return;
+      Object.assign(state, await change('POST', path, { ...body, dry_run: true }).then((answer) => ({ answer, refused: null }), (refused) => ({ refused })));
+      redraw((n) => n + 1);
+      if (passing(state.refused)) setTimeout(run, RETRY_MS);
+    };
+    run();
+    return () => { isWanted = false; };
   }, needs);
   return state;
 }
