@@ -87,7 +87,7 @@ export type Streams = { not_ready: NotReady | null, tasks: Task[] };
 export type PendingTxn = { transactional_id: string | null, age_ms: number, time_left_ms: number | null };
 export type Overtaken = Place & { committed_offset: number, transactional_id: string | null, at_unix_ms: number };
 export type GroupDetail = Guarded & { group_id: string, group_type: string, share?: Queue, streams?: Streams, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[], held_by: PendingTxn[], causes: GroupCause[], overtaken: Overtaken | null };
-export type Moved = Place & { offset: number, before: number | null, from: number };
+export type Moved = Place & { offset: number, before: number | null, from: number, again: number, skipped: number };
 export type Reader = { group_id: string, partition: number, committed_offset: number | null };
 
 export type Producer = {

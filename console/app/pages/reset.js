@@ -1,5 +1,5 @@
 // Resets a group's offsets after showing a preview.
-import { change, MOST_ITEMS, now, useAsk, useAttempt, useDryRun } from '../api.js';
+import { change, MOST_ITEMS, now, passing, useAsk, useAttempt, useDryRun } from '../api.js';
 import { html, useState } from '../html.js';
 import { may } from '../rights.js';
 import { Choice, Refused } from '../ui/bits.js';
@@ -72,13 +72,13 @@ export function Reset({ group, onClose }) {
   /** @type {T.Moved[]} */
   const plan = answer?.moved ?? [];
   const forward = plan.filter((each) => step(each) > 0);
-  const again = plan.reduce((sum, each) => sum + Math.max(0, -step(each)), 0);
-  const skipped = plan.reduce((sum, each) => sum + Math.max(0, step(each)), 0);
+  const again = plan.reduce((sum, each) => sum + each.again, 0);
+  const skipped = plan.reduce((sum, each) => sum + each.skipped, 0);
   const { problem, busy, attempt } = useAttempt();
   const choose = (/** @type {string} */ next) => { setTo(next); setValue(next === 'time' ? localTime(now() - 3_600_000) : ''); };
   const reset = async (/** @type {Event} */ event) => {
     event.preventDefault();
-    const items = plan.map((each) => ({ topic: each.topic, partition: each.partition, offset: each.offset, expected: each.before }));
+    const items = plan.map((each) => ({ topic: each.topic, partition: each.partition, offset: each.offset, expected: each.before, max_again: each.again }));
     if (await attempt(() => change('POST', path, { dry_run: false, items }))) setDone(items.length); else fail(failures + 1);
   };
   return html`<${Dialog} title="Reset offsets of ${group.group_id}" className="wide" onClose=${onClose}>${done !== null ? html`<p role="status">${counted(done, 'offset')} reset. The group resumes from the new offsets when its members start.</p>` : html`<form onSubmit=${reset}>
@@ -87,7 +87,7 @@ export function Reset({ group, onClose }) {
       <${Choice} label="To" name="to" value=${to} options=${TO} onChange=${choose} />
       ${to === 'time' ? html`<input type="datetime-local" step="1" aria-label="Time" value=${value} onInput=${(/** @type {T.Typed} */ event) => setValue(event.target.value)} />` : ['offset', 'shift'].includes(to) && html`<input class="short" type="number" aria-label=${to === 'shift' ? 'Shift by' : 'Offset'} value=${value} onInput=${(/** @type {T.Typed} */ event) => setValue(event.target.value)} />`}</div>
     ${plan.length > 0 && html`<${Table} caption="What would change" columns=${COLUMNS} items=${plan} keyOf=${place} />`}
-    <p>${again > 0 && html`<strong>${counted(again, 'offset')} will be read again.</strong> `}${skipped > 0 && html`<strong>${counted(skipped, 'offset')} will never be read.</strong> `}${unknown > 0 && `${counted(unknown, 'partition is', 'partitions are')} left out, because the broker cannot read there. `}Nothing has changed yet.</p>
+    <p>${again > 0 && html`<strong>${counted(again, 'offset')} will be read again.</strong> ${group.share && 'A share group gets every record from the new offset on, including those that it has finished. '}`}${skipped > 0 && html`<strong>${counted(skipped, 'offset')} will never be read.</strong> `}${unknown > 0 && `${counted(unknown, 'partition is', 'partitions are')} left out, because the broker cannot read there. `}Nothing has changed yet.</p>
     ${forward.slice(0, PREVIEWED.partitions).map((each) => html`<${Skipped} key=${place(each)} moved=${each} />`)}
     ${forward.length > PREVIEWED.partitions && html`<p class="dim">Records of ${counted(forward.length - PREVIEWED.partitions, 'more partition')} are skipped too. Choose one partition to see them.</p>`}
     <${Refused} problem=${refused ?? problem} />

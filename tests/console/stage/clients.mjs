@@ -93,6 +93,9 @@ export class Clients {
   /** A member of a share group takes one batch, and keeps it locked unless it has verdicts. @param {string} group @param {string} topic @param {string} name @param {string[]} verdicts */
   work(group, topic, name, verdicts = []) { return this.call('work', group, topic, name, verdicts); }
 
+  /** All members of share groups leave. */
+  stopWorkers() { return this.call('stop_workers'); }
+
   /** Members of a streams group that count a topic's records, as far as their heartbeats go. @param {string} group @param {string} topic @param {string[]} names */
   stream(group, topic, names) {
     const program = fileURLToPath(new URL('../../../conformance/observe/stream_threads.py', import.meta.url));

@@ -181,6 +181,10 @@ class Clients:
                 worker.acknowledge(job, AcknowledgeType[verdict])
             worker.commit_sync()
 
+    def stop_workers(self) -> None:
+        while self.workers:
+            self.workers.pop().close()
+
     def next(self, group):
         return self.inboxes[group].get(timeout=PATIENCE_S)
 

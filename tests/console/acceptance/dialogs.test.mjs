@@ -1,0 +1,31 @@
+// An action does what its dialog has shown, and nothing else.
+import assert from 'node:assert/strict';
+import { textOf } from '../stage/clients.mjs';
+import { Broker, broker, clients, scene, times } from '../stage/stage.mjs';
+
+/** @import { Tab } from '../stage/stage.mjs' */
+
+await broker.endDemo();
+
+const values = async (/** @type {string} */ topic) => (await clients.read(topic)).map((each) => textOf(each.value));
+
+/** @param {Tab} tab @param {string} group */
+async function planShift(tab, group) {
+  await tab.open(`groups/${group}`);
+  await tab.click('Reset offsets…');
+  await tab.choose('Shift by');
+  await tab.page.getByRole('spinbutton').fill('1');
+}
+
+scene('the plan of a share group counts the finished jobs that will run again', async (tab) => {
+  await broker.change('PATCH', 'groups/printers/settings', { 'share.auto.offset.reset': 'earliest' });
+  await (await clients.producer(null, { 'linger.ms': 200 })).send('prints', times(10, String));
+  await clients.work('printers', 'prints', 'printer', times(10, (n) => (n === 2 ? 'RELEASE' : 'ACCEPT')));
+  await clients.stopWorkers();
+  await planShift(tab, 'printers');
+  await tab.says('dialog', /7 offsets will be read again\. .* finished\. 1 offset will never be read/);
+  const stale = await broker.change('POST', 'groups/printers/reset', { dry_run: false, items: [{ topic: 'prints', partition: 0, offset: 3, expected: 2, max_again: 6 }] });
+  assert.equal(stale.status, 409);
+  await tab.click('Reset 1 offset');
+  await tab.says('tbody tr', /^prints-0 3 7 /);
+});
