@@ -59,7 +59,10 @@ export function Reset({ group, onClose }) {
   const [partition, setPartition] = useState('');
   const [to, setTo] = useState('earliest');
   const [value, setValue] = useState('');
-  const [done, setDone] = useState(/** @type {number | null} */ (null));
+  // After a lost response, only the group's offsets tell whether the reset was applied.
+  const [tried, setTried] = useState(/** @type {{ plan: T.Moved[], isConfirmed: boolean } | null} */ (null));
+  const isThere = (/** @type {T.Moved} */ moved) => group.offsets.some((each) => place(each) === place(moved) && each.committed_offset === moved.offset);
+  const done = tried && (tried.isConfirmed || tried.plan.every(isThere)) ? tried.plan.length : null;
   const [failures, fail] = useState(0);
   const path = `/v1/groups/${encodeURIComponent(group.group_id)}/reset`;
   const ofTopic = own.length > 0 ? group.offsets.filter((each) => !topic || each.topic === topic).map((each) => ({ topic: each.topic, partition: each.partition, isKnown: each.high_watermark !== null }))
@@ -79,7 +82,11 @@ export function Reset({ group, onClose }) {
   const reset = async (/** @type {Event} */ event) => {
     event.preventDefault();
     const items = plan.map((each) => ({ topic: each.topic, partition: each.partition, offset: each.offset, expected: each.before, max_again: each.again }));
-    if (await attempt(() => change('POST', path, { dry_run: false, items }))) setDone(items.length); else fail(failures + 1);
+    const refuse = (/** @type {T.Problem} */ refusal) => {
+      if (passing(refusal)) setTried({ plan, isConfirmed: false }); else if (tried?.plan !== plan) fail(failures + 1);
+      throw refusal;
+    };
+    await attempt(() => change('POST', path, { dry_run: false, items }).then(() => setTried({ plan, isConfirmed: true }), refuse));
   };
   return html`<${Dialog} title="Reset offsets of ${group.group_id}" className="wide" onClose=${onClose}>${done !== null ? html`<p role="status">${counted(done, 'offset')} reset. The group resumes from the new offsets when its members start.</p>` : html`<form onSubmit=${reset}>
     <div class="bar"><label class="pair"><span>Topic</span><select value=${topic} onChange=${(/** @type {T.Typed} */ event) => { setTopic(event.target.value); setPartition(''); }}><option value="">${own.length > 0 ? 'all' : 'choose one'}</option>${topics.map((each) => html`<option>${each}</option>`)}</select></label>

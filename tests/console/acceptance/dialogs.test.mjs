@@ -29,3 +29,15 @@ scene('the plan of a share group counts the finished jobs that will run again', 
   await tab.click('Reset 1 offset');
   await tab.says('tbody tr', /^prints-0 3 7 /);
 });
+
+scene('a shift whose response is lost is shown as applied, and is not planned again', async (tab) => {
+  tab.expectsRefusals = true;
+  await clients.send('letters', times(5, String));
+  await clients.commit('sorters', 'letters', 1);
+  await planShift(tab, 'sorters');
+  await tab.says('dialog', '1 offset will never be read');
+  await tab.page.route('**/reset', async (route) => { await route.fetch(); await route.abort(); }, { times: 1 });
+  await tab.click('Reset 1 offset');
+  await tab.says('dialog', '1 offset reset.');
+  assert.equal(await clients.committed('sorters', 'letters'), 2);
+});
