@@ -96,6 +96,7 @@ export function Reset({ group, onClose }) {
     ${plan.length > 0 && html`<${Table} caption="What would change" columns=${COLUMNS} items=${plan} keyOf=${place} />`}
     <p>${again > 0 && html`<strong>${counted(again, 'offset')} will be read again.</strong> ${group.share && 'A share group gets every record from the new offset on, including those that it has finished. '}`}${skipped > 0 && html`<strong>${counted(skipped, 'offset')} will never be read.</strong> `}${unknown > 0 && `${counted(unknown, 'partition is', 'partitions are')} left out, because the broker cannot read there. `}Nothing has changed yet.</p>
     ${forward.slice(0, PREVIEWED.partitions).map((each) => html`<${Skipped} key=${place(each)} moved=${each} />`)}
+    ${to === 'shift' && forward.length > 0 && !group.share && html`<p class="dim">If the consumer works in batches, its offset is where the batch begins, and the record that fails may be a later one. Compare these records with the consumer's log.</p>`}
     ${forward.length > PREVIEWED.partitions && html`<p class="dim">Records of ${counted(forward.length - PREVIEWED.partitions, 'more partition')} are skipped too. Choose one partition to see them.</p>`}
     <${Refused} problem=${refused ?? problem} />
     <footer><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${busy || plan.length === 0}>Reset ${plan.length > 0 ? counted(plan.length, 'offset') : 'offsets'}</button></footer></form>`}</${Dialog}>`;

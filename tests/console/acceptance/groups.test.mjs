@@ -62,6 +62,7 @@ scene('one partition is shifted, and the preview has the record that is skipped'
   await tab.choose('Shift by');
   await tab.page.getByRole('spinbutton').fill('1');
   await tab.lists('.skipped tbody td', ['0', 'no key', 'poison 1']);
+  await tab.says('dialog', 'the record that fails may be a later one');
   await inspect(tab, 'skipping a record', { picture: true });
   await tab.click('Reset 1 offset');
   await tab.says('dialog', '1 offset reset');
