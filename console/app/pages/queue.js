@@ -1,6 +1,6 @@
 // A share group's records: which are in flight, which were given up, and the way to send dead letters back.
-import { change, now, useAttempt } from '../api.js';
-import { html, useEffect, useState } from '../html.js';
+import { change, now, useAttempt, useDryRun } from '../api.js';
+import { html, useState } from '../html.js';
 import { needs } from '../rights.js';
 import { Link } from '../router.js';
 import { Notice, Refused, Waiting } from '../ui/bits.js';
@@ -54,30 +54,34 @@ export function Queue({ group, queue }) {
     ${redriving && html`<${Redrive} id=${group.group_id} onClose=${() => redrive(false)} />`}`;
 }
 
+/** @param {T.Redriven['origins']} origins @param {number} records */
+const offsetsOf = (origins, records) => origins.length > 0 && ` (${origins.map((each) => `partition ${each.partition} offset ${each.offset}`).join(', ')}${records > origins.length ? `, and ${count(records - origins.length)} more` : ''})`;
+
 /** @param {{ of: T.Redriven }} props */
-const Remarks = ({ of }) => html`${Object.entries(of.targets).map(([topic, records]) => html`<p key=${topic}>To <${Raw} text=${topic} />: ${count(records)}</p>`)}
+const Remarks = ({ of }) => html`${Object.entries(of.targets).map(([topic, records]) => html`<p key=${topic}>To <${Raw} text=${topic} />: ${count(records)}${offsetsOf(of.origins.filter((each) => each.topic === topic), records)}</p>`)}
   ${of.from_copies > 0 && html`<p>${counted(of.from_copies, 'record is', 'records are')} deleted from the original topic. The copy in the dead-letter record is sent instead, without headers.</p>`}
-  ${of.lost > 0 && html`<p class="bad-text">${counted(of.lost, 'record is', 'records are')} deleted from the original topic and cannot be sent back, because the dead-letter topic has no copy.</p>`}
+  ${of.lost > 0 && html`<p class="bad-text">${counted(of.lost, 'record is', 'records are')} deleted from the original topic and cannot be sent back, because the dead-letter topic has no copy. A redrive skips such records for good.</p>`}
   ${of.foreign > 0 && html`<p class="bad-text">${counted(of.foreign, 'record names', 'records name')} a topic that the group does not read, and will be skipped for good.</p>`}
   ${of.aborted > 0 && html`<p>${counted(of.aborted, 'record was', 'records were')} aborted by the producer, and will not be sent.</p>`}
   ${of.has_more && html`<p>There are more dead-letter records than can be sent at once. Repeat this action to send the rest.</p>`}`;
 
 /** Counts first, and sends after a confirmation. @param {{ id: string, onClose: () => void }} props */
 function Redrive({ id, onClose }) {
-  const [plan, setPlan] = useState(/** @type {T.Redriven | null} */ (null));
   const [sent, setSent] = useState(/** @type {T.Redriven | null} */ (null));
+  const [failures, fail] = useState(0);
   const { problem, busy, attempt } = useAttempt();
-  const run = (/** @type {object} */ how) => change('POST', `/v1/groups/${encodeURIComponent(id)}/redrive`, how);
-  useEffect(() => { attempt(async () => setPlan(await run({ dry_run: true }))); }, []);
-  const counts = plan ? plan.records + plan.lost + plan.foreign + plan.aborted : 0;
-  const send = (/** @type {Event} */ event) => {
+  const path = `/v1/groups/${encodeURIComponent(id)}/redrive`;
+  /** @type {{ answer: T.Redriven | null, refused: T.Problem | null }} */
+  const { answer: plan, refused } = useDryRun(path, {}, [failures]);
+  const skips = plan ? plan.lost + plan.foreign + plan.aborted : 0;
+  const send = async (/** @type {Event} */ event) => {
     event.preventDefault();
-    attempt(async () => setSent(await run({ dry_run: false, skip_lost: !!(plan?.lost || plan?.foreign), max_records: counts || null })));
+    if (!await attempt(async () => setSent(await change('POST', path, { dry_run: false, skip_lost: skips > 0, expected: plan })))) fail(failures + 1);
   };
   return html`<${Dialog} title="Send dead letters back" onClose=${onClose}><form onSubmit=${send}>
     ${sent ? html`<p role="status"><strong>${counted(sent.records, 'record')} sent back</strong> in one transaction.</p><${Remarks} of=${sent} />` : html`
-      ${!plan && !problem && html`<${Waiting} />`}
+      ${!plan && !refused && html`<${Waiting} />`}
       ${plan && html`<p>${plan.records > 0 ? html`<strong>${counted(plan.records, 'record')} will be written again</strong> to the same partitions, in one transaction. Every group that reads those topics gets them again, and in a compacted topic they replace newer values. The dead-letter records stay in their topic, and are not sent twice.` : 'There is nothing to send back.'}</p><${Remarks} of=${plan} />`}
-      <${Refused} problem=${problem} />
-      <footer><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${busy || !plan || (counts === 0 && !plan.has_more)}>Send back</button></footer>`}</form></${Dialog}>`;
+      <${Refused} problem=${refused ?? problem} />
+      <footer><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${busy || !plan || (plan.records + skips === 0 && !plan.has_more)}>${plan?.records === 0 && skips > 0 ? `Skip ${counted(skips, 'record')} for good` : 'Send back'}</button></footer>`}</form></${Dialog}>`;
 }

@@ -1,6 +1,7 @@
 // An action does what its dialog has shown, and nothing else.
 import assert from 'node:assert/strict';
 import { textOf } from '../stage/clients.mjs';
+import { failingQueue } from '../stage/queue.mjs';
 import { Broker, broker, clients, scene, times } from '../stage/stage.mjs';
 
 /** @import { Tab } from '../stage/stage.mjs' */
@@ -40,4 +41,32 @@ scene('a shift whose response is lost is shown as applied, and is not planned ag
   await tab.click('Reset 1 offset');
   await tab.says('dialog', '1 offset reset.');
   assert.equal(await clients.committed('sorters', 'letters'), 2);
+});
+
+scene('a redrive sends the letter that it has listed, although another has arrived in a lower partition', async (tab) => {
+  const fail = await failingQueue(broker, 'resizes', 2);
+  await fail('counted', 1);
+  await tab.open('groups/resizes');
+  await tab.click('Send dead letters back…');
+  await tab.says('dialog', '1 record will be written again');
+  await fail('late', 0);
+  await tab.click('Send back');
+  await tab.says('dialog', '1 record sent back');
+  assert.deepEqual((await values('resizes')).toSorted(), ['counted', 'counted', 'late']);
+  await tab.says('dialog', 'To resizes: 1 (partition 1 offset 0)');
+});
+
+scene('a redrive is refused if its letter is lost meanwhile, and then offers only to skip it for good', async (tab) => {
+  tab.expectsRefusals = true;
+  await (await failingQueue(broker, 'scans'))('purged');
+  const { answer: counted } = await broker.change('POST', 'groups/scans/redrive', { dry_run: true });
+  await tab.open('groups/scans');
+  await tab.click('Send dead letters back…');
+  await tab.says('dialog', '1 record will be written again');
+  await broker.change('POST', 'topics/scans/purge');
+  await tab.click('Send back');
+  await tab.says('dialog button.main', 'Skip 1 record for good');
+  assert.equal((await broker.change('POST', 'groups/scans/redrive', { dry_run: false, skip_lost: true, expected: counted })).status, 409);
+  await tab.click('Skip 1 record for good');
+  await tab.says('dialog', '0 records sent back');
 });
