@@ -1,5 +1,5 @@
 // A share group's records: which are in flight, which were given up, and the way to send dead letters back.
-import { change, now, useAttempt, useDryRun } from '../api.js';
+import { change, now, useAsk, useAttempt, useDryRun } from '../api.js';
 import { html, useState } from '../html.js';
 import { needs } from '../rights.js';
 import { Link } from '../router.js';
@@ -28,11 +28,22 @@ const GIVEN_UP = [
   { head: 'Outcome', cell: (each) => (each.dropped ? html`<span class="bad-text">dropped</span>` : 'dead-lettered') },
 ];
 
+const offsetsIn = (/** @type {T.Run[]} */ runs) => runs.reduce((total, each) => total + each.last_offset - each.first_offset + 1, 0);
+
+/** The count is a bound, because groups may share a dead-letter topic. @param {{ id: string, topic: string }} props */
+function Unsent({ id, topic }) {
+  const path = /** @type {const} */ (`/v1/topics/${encodeURIComponent(topic)}`);
+  const readers = useAsk(/** @type {const} */ (`${path}/readers`), {}, { every_ms: 2000 }).answer?.items.filter((each) => each.group_id === `${id}.redrive`);
+  const ends = useAsk(readers ? /** @type {const} */ (`${path}/records`) : null, { limit: 0 }, { every_ms: 2000 }).answer?.partitions;
+  const left = ends?.reduce((total, { partition, log_start: start, high_watermark: end }) => total + end - Math.max(start, readers?.find((each) => each.partition === partition)?.committed_offset ?? 0), 0);
+  return left !== undefined && html`<p class="unsent">${left > 0 ? html`<strong>Up to ${counted(left, 'dead-letter record waits', 'dead-letter records wait')}</strong>` : 'No dead-letter record waits'} to be sent back.</p>`;
+}
+
 /** @param {{ group: T.GroupDetail, queue: T.Queue }} props */
 export function Queue({ group, queue }) {
   const [redriving, redrive] = useState(false);
   const sum = (/** @type {Exclude<keyof T.Queued, 'available'>} */ name) => group.offsets.reduce((total, each) => total + (each[name] ?? 0), 0);
-  const listed = queue.locks.reduce((total, each) => total + each.last_offset - each.first_offset + 1, 0);
+  const listed = offsetsIn(queue.locks);
   const letters = queue.dead_letters;
   /** @type {T.Column<T.Lock>[]} */
   const locks = [
@@ -45,10 +56,12 @@ export function Queue({ group, queue }) {
   return html`<h2 class="section">In flight</h2>
     ${queue.locks.length > 0 ? html`<${Table} stack caption="Records in flight" columns=${locks} items=${queue.locks} keyOf=${(/** @type {T.Lock} */ each) => `${place(each)} ${each.first_offset}`} />` : html`<p class="dim">No member holds a record.</p>`}
     ${sum('in_flight') > listed && html`<p class="scan">Showing the first ${count(listed)} of ${count(sum('in_flight'))} records.</p>`}
-    <div class="section-head"><h2 class="section">Given up</h2><p class="dim">${totals || 'No records.'}</p><span class="push"></span>
+    <div class="section-head"><h2 class="section">Given up</h2><p class="dim">${totals || 'No records'} since the group's start offsets were set.</p><span class="push"></span>
       ${letters?.topic && html`<button type="button" ...${needs(group, 'DescribeConfigs', letters.problem && 'The dead-letter topic cannot be used')} onClick=${() => redrive(true)}>Send dead letters back…</button>`}</div>
     ${letters?.problem && html`<${Notice} kind="bad"><p><strong>Records that the group gives up are dropped:</strong> ${letters.problem}. See the group's ${settings}.</p></${Notice}>`}
     ${queue.given_up.length > 0 && html`<${Table} stack caption="Records that were given up last" columns=${GIVEN_UP} items=${queue.given_up} keyOf=${(/** @type {T.GivenUp} */ _, /** @type {number} */ at) => at} />`}
+    ${sum('dead_lettered') + sum('dropped') > offsetsIn(queue.given_up) && html`<p class="scan">Showing the last ${count(offsetsIn(queue.given_up))} of ${count(sum('dead_lettered') + sum('dropped'))} records.</p>`}
+    ${letters?.topic && !letters.problem && html`<${Unsent} id=${group.group_id} topic=${letters.topic} />`}
     ${letters && !letters.problem && html`<p class="scan">${letters.topic ? html`Dead-letter records go to <${Link} to=${['topics', letters.topic]}><${Raw} text=${letters.topic} /></${Link}>, ${letters.copies ? 'with' : 'without'} a copy of the original record.`
       : html`The group has no dead-letter topic, so records that it gives up are dropped and reported in the broker's log. You can name a dead-letter topic in the group's ${settings}.`}</p>`}
     ${redriving && html`<${Redrive} id=${group.group_id} onClose=${() => redrive(false)} />`}`;
