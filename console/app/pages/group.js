@@ -175,7 +175,8 @@ export function Group({ id, tab = '', query }) {
       <p>The group stops waiting for the static member <${Raw} text=${away} cut=${200} />, and gives its partitions to the other members. If it comes back, it joins anew.</p></${Confirm}>`}
     ${group && asked === 'reset' && html`<${Reset} group=${group} onClose=${() => setAsked(null)} />`}
     ${asked === 'delete' && html`<${Confirm} title="Delete this group?" action="Delete group" type=${id.length > 40 ? 'delete' : id} onClose=${() => setAsked(null)} onDo=${async () => { await change('DELETE', path); go(['groups']); }}>
-      <p>The group's offsets will be deleted${group?.share ? ', together with the delivery state of each record and any dead-letter records that are not written yet' : ''}. A member that joins later starts as in a new group. The group's settings are kept.</p></${Confirm}>`}`;
+      <p>The group's offsets will be deleted${group?.share ? ', together with the delivery state of each record and any dead-letter records that are not written yet' : ''}. A member that joins later starts as in a new group. The group's settings are kept.</p>
+      ${id.endsWith('.redrive') && html`<p class="bad-text">These offsets record which dead-letter records have been sent back. Without them, the next redrive sends all of those again.</p>`}</${Confirm}>`}`;
 }
 
 /** A setting of another type of group has no effect on this one. @type {Record<string, RegExp>} */

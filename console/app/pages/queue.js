@@ -94,7 +94,7 @@ function Redrive({ id, onClose }) {
   return html`<${Dialog} title="Send dead letters back" onClose=${onClose}><form onSubmit=${send}>
     ${sent ? html`<p role="status"><strong>${counted(sent.records, 'record')} sent back</strong> in one transaction.</p><${Remarks} of=${sent} />` : html`
       ${!plan && !refused && html`<${Waiting} />`}
-      ${plan && html`<p>${plan.records > 0 ? html`<strong>${counted(plan.records, 'record')} will be written again</strong> to the same partitions, in one transaction. Every group that reads those topics gets them again, and in a compacted topic they replace newer values. The dead-letter records stay in their topic, and are not sent twice.` : 'There is nothing to send back.'}</p><${Remarks} of=${plan} />`}
+      ${plan && html`<p>${plan.records > 0 ? html`<strong>${counted(plan.records, 'record')} will be written again</strong> to the same partitions, in one transaction. Every group that reads those topics gets them again, and in a compacted topic they replace newer values. The dead-letter records stay in their topic. They are not sent again, unless the group <${Raw} text=${`${id}.redrive`} cut=${200} /> is reset or deleted.` : 'There is nothing to send back.'}</p><${Remarks} of=${plan} />`}
       <${Refused} problem=${refused ?? problem} />
       <footer><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${busy || !plan || (plan.records + skips === 0 && !plan.has_more)}>${plan?.records === 0 && skips > 0 ? `Skip ${counted(skips, 'record')} for good` : 'Send back'}</button></footer>`}</form></${Dialog}>`;
 }

@@ -70,3 +70,11 @@ scene('a redrive is refused if its letter is lost meanwhile, and then offers onl
   await tab.click('Skip 1 record for good');
   await tab.says('dialog', '0 records sent back');
 });
+
+scene('deleting the group of a redrive says that the letters will be sent again', async (tab) => {
+  await (await failingQueue(broker, 'faxes'))('busy');
+  await broker.change('POST', 'groups/faxes/redrive', { dry_run: false });
+  await tab.open('groups/faxes.redrive');
+  await tab.click('Delete group…');
+  await tab.says('dialog', 'the next redrive sends all of those again');
+});
