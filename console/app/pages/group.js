@@ -186,6 +186,7 @@ const APPLYING = { share: /^(share|errors)\./, streams: /^streams\./, consumer: 
 function Settings({ path, group }) {
   const { answer, problem, again } = useAsk(may(group, 'DescribeConfigs') ? /** @type {const} */ (`${path}/settings`) : null);
   const [asked, setAsked] = useState(/** @type {T.Setting | null} */ (null));
+  const [warning, warn] = useState(/** @type {string | null} */ (null));
   if (!may(group, 'DescribeConfigs')) return html`<p class="scan">To see the settings, you need the DescribeConfigs permission.</p>`;
   if (!answer) return problem ? html`<${Failed} problem=${problem} again=${again} />` : html`<${Waiting} />`;
   /** @type {T.Column<T.Setting>[]} */
@@ -195,7 +196,8 @@ function Settings({ path, group }) {
     { head: 'Actions', act: true, cell: (each) => html`<button type="button" class="quiet" ...${needs(group, 'AlterConfigs')} onClick=${() => setAsked(each)}>Change</button>` },
   ];
   const items = answer.settings.filter((each) => !each.name.startsWith('audit.') && (each.source === 'group' || !group || each.name === 'batch.job' || APPLYING[group.group_type].test(each.name)));
-  return html`<${Table} stack caption="Settings of the group" columns=${columns} items=${items} keyOf="name" />
+  return html`${warning && html`<${Notice} kind="bad"><p role="alert"><strong>The setting is saved,</strong> but <${Raw} text=${warning} />.</p></${Notice}>`}
+    <${Table} stack caption="Settings of the group" columns=${columns} items=${items} keyOf="name" />
     ${group?.group_type === 'classic' && html`<p class="scan">The consumer settings apply only when the members use <code>group.protocol=consumer</code>. Members of a classic group set their own timeouts.</p>`}
-    ${asked && html`<${Change} setting=${asked} title=${asked.name} path=${path} onClose=${() => setAsked(null)} />`}`;
+    ${asked && html`<${Change} setting=${asked} title=${asked.name} path=${path} onWarning=${warn} onClose=${() => setAsked(null)} />`}`;
 }

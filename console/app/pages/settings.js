@@ -78,9 +78,9 @@ function typed({ name, value }) {
 
 /**
  * Changes one setting of a topic or group. If the setting has no name, it asks for that too.
- * @param {{ setting: T.Setting, title: string, hint?: string, path: string, seen?: object, onClose: () => void }} props `seen`: names a topic, whose change the broker previews
+ * @param {{ setting: T.Setting, title: string, hint?: string, path: string, seen?: object, onWarning?: (warning: string | null) => void, onClose: () => void }} props `seen`: names a topic, whose change the broker previews
  */
-export function Change({ setting, title, hint, path, seen, onClose }) {
+export function Change({ setting, title, hint, path, seen, onWarning, onClose }) {
   const [name, setName] = useState(setting.name);
   const [value, set] = useState(typed(setting));
   const [failures, fail] = useState(0);
@@ -90,7 +90,7 @@ export function Change({ setting, title, hint, path, seen, onClose }) {
   const stored = preview?.settings[key];
   const deletes = !!preview?.deletes_records;
   const save = () => (seen ? change('POST', `${path}/settings`, { ...seen, settings, dry_run: false, may_delete: deletes }) : change('PATCH', `${path}/settings`, settings))
-    .catch((refused) => { fail(failures + 1); throw refused; });
+    .then((saved) => onWarning?.(saved.warning), (refused) => { fail(failures + 1); throw refused; });
   return html`<${Confirm} title=${title || 'Another setting'} action="Save" danger=${deletes} type=${deletes ? 'delete' : undefined} onClose=${onClose} onDo=${save}>
     ${setting.description && html`<p>${setting.description}</p>`}
     ${!setting.name && html`<label class="field"><span>Kafka's name <small>such as min.compaction.lag.ms</small></span><input required value=${name} onInput=${(/** @type {T.Typed} */ event) => setName(event.target.value)} autocomplete="off" spellcheck="false" /></label>`}

@@ -78,3 +78,15 @@ scene('deleting the group of a redrive says that the letters will be sent again'
   await tab.click('Delete group…');
   await tab.says('dialog', 'the next redrive sends all of those again');
 });
+
+scene('an unusable dead-letter topic gets the warning of the command', async (tab) => {
+  tab.expectsRefusals = true;
+  await tab.open('groups');
+  await tab.click('Settings of a new group…');
+  await tab.page.getByLabel('Group id').fill('careless');
+  await tab.click('Show settings');
+  await tab.page.getByRole('row', { name: 'errors.deadletterqueue.topic.name' }).getByRole('button').click();
+  await tab.page.locator('dialog input').fill('dlq.absent');
+  await tab.click('Save');
+  await tab.says('[role=alert]', /dropped, because the topic "dlq.absent" does not exist.*oncelog topic create/);
+});
