@@ -63,7 +63,7 @@ export type Owner = { hidden?: boolean, transactional_id: string | null, produce
 export type Holder = Owner & { started_unix_ms: number, time_left_ms: number | null };
 export type Sent = { topic: string, partition: number, offset: number, transactional_id: string | null, producer_epoch?: number, state?: string, time_left_ms?: number };
 
-export type Lag = { lag_stable: number | null, lag_high_watermark: number | null, left_records: number | null };
+export type Lag = { lag_stable: number | null, lag_high_watermark: number | null, left_records: number | null, lag_age_ms: number | null };
 export type Diagnosis = 'well' | 'idle' | 'held' | 'slow' | 'stopped' | 'rebalancing' | 'dropping' | 'not_ready' | 'redrive' | 'aborting' | 'retrying' | 'restarting' | 'ahead' | 'expiring' | 'away' | 'waiting' | 'unassigned' | 'missed' | 'unknown';
 export type GroupCause = { diagnosis: Diagnosis, message: string, instance_id: string | null };
 export type Group = Lag & { group_id: string, group_type: string, diagnosis: Diagnosis, members: number, topics: string[] };
@@ -86,7 +86,7 @@ export type Task = { task: string, partition: number, topics: string[], is_state
 export type Streams = { not_ready: NotReady | null, tasks: Task[] };
 export type PendingTxn = { transactional_id: string | null, age_ms: number, time_left_ms: number | null };
 export type Overtaken = Place & { committed_offset: number, transactional_id: string | null, at_unix_ms: number };
-export type GroupDetail = Guarded & { group_id: string, group_type: string, share?: Queue, streams?: Streams, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[], held_by: PendingTxn[], causes: GroupCause[], overtaken: Overtaken | null };
+export type GroupDetail = Guarded & Lag & { group_id: string, group_type: string, share?: Queue, streams?: Streams, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[], held_by: PendingTxn[], causes: GroupCause[], overtaken: Overtaken | null };
 export type Moved = Place & { offset: number, before: number | null, from: number, again: number, skipped: number };
 export type Reader = { group_id: string, partition: number, committed_offset: number | null };
 

@@ -109,6 +109,9 @@ export const span = ({ first_offset: first, last_offset: last }) => (first === l
 /** Every healthy transaction holds readers back for a moment, which is not worth a word. */
 export const isLong = (/** @type {number | undefined} */ held_ms) => (held_ms ?? 0) >= 1000;
 
+/** A group commits every five seconds by default, so a record that is twice as old has waited. @param {import('./types.js').Lag} lag */
+export const isLate = (lag) => (lag.lag_age_ms ?? 0) >= 10_000;
+
 /** @type {Record<string, [short: string, long: string]>} */
 export const GROUP_TYPES = { classic: ['classic', 'Classic group'], consumer: ['KIP-848', 'Consumer group (KIP-848)'], share: ['share', 'Share group'], streams: ['streams', 'Streams group (KIP-1071)'] };
 

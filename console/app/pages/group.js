@@ -3,12 +3,12 @@ import { change, now, useAsk, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { may, needs } from '../rights.js';
 import { go, Link } from '../router.js';
-import { Failed, lagCell, Notice, Waiting } from '../ui/bits.js';
+import { Failed, LAG_AGE, lagCell, Notice, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
 import { GroupLink, Owner, WaitedFor } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { ago, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLong, lasting, left, place, shortClient } from '../words.js';
+import { ago, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLate, isLong, lasting, left, place, shortClient } from '../words.js';
 import { Audit } from './audit.js';
 import { Missing } from './missing.js';
 import { Queue, QUEUED } from './queue.js';
@@ -83,6 +83,7 @@ function Why({ group }) {
   if (group.diagnosis === 'idle' && own > 0) return html`<${Notice}><p><strong>The batch job is not running.</strong> ${counted(own, 'offset waits', 'offsets wait')} for its next run.</p></${Notice}>`;
   const unknown = group.offsets.filter((each) => left(each) === null && each.high_watermark !== 0).length;
   if (unknown > 0) return html`<${Notice}><p><strong>The lag is unknown in ${counted(unknown, 'partition')}.</strong> The group has not committed an offset there yet, or the partition cannot be read.${own > 0 && ` In the other partitions, the lag is ${counted(own, 'offset')}.`}</p></${Notice}>`;
+  if (isLate(group)) return html`<${Notice} kind="open"><p><strong>The group is ${lasting(group.lag_age_ms)} behind.</strong> That is the age of the oldest record that it has not finished. Its lag is ${counted(own, 'offset')}.</p></${Notice}>`;
   return html`<${Notice} kind=${group.share?.dead_letters?.problem ? '' : 'good'}><p><strong>The group keeps up.</strong> ${own === 0 ? 'It has read every available record.' : `Its lag is ${counted(own, 'offset')}.`}</p></${Notice}>`;
 }
 
@@ -96,7 +97,7 @@ const LAG_TO_END = { head: 'Lag to end', number: true, cell: (each) => html`<spa
 const OFFSETS = [
   { head: 'Partition', wide: true, cell: partition },
   { head: 'Next offset', number: true, cell: (each) => (each.committed_offset === null ? html`<span class="dim">none yet</span>` : html`${each.committed_offset}${each.pending_txn && html` <small title="A new offset is pending in the transaction of ${visible(each.pending_txn)}">pending</small>`}`), hint: 'The committed offset, at which the group resumes reading' },
-  { head: 'Lag', number: true, cell: lagCell, hint: 'Unread offsets up to the last stable offset' }, LAG_TO_END,
+  { head: 'Lag', number: true, cell: lagCell, hint: 'Unread offsets up to the last stable offset' }, LAG_TO_END, LAG_AGE,
   { head: 'Read by', rank: 2, cell: (each) => (each.owner === null ? html`<span class="dim">nobody</span>` : html`<${Raw} text=${shortClient(each.owner)} cut=${60} />`) },
   { head: 'Committed', number: true, rank: 3, cell: (each) => (each.committed_unix_ms ? ago(now() - each.committed_unix_ms) : '') },
 ];
@@ -104,7 +105,7 @@ const OFFSETS = [
 /** @type {T.Column<T.Committed>[]} */
 const STARTS = [
   { head: 'Partition', wide: true, cell: partition }, { head: 'Start offset', number: true, cell: (each) => each.committed_offset, hint: 'The offset of the first record that the group has not finished' }, ...QUEUED,
-  { head: 'Lag', number: true, cell: lagCell, hint: 'Offsets that the group can get and has not finished' }, LAG_TO_END,
+  { head: 'Lag', number: true, cell: lagCell, hint: 'Offsets that the group can get and has not finished' }, LAG_TO_END, LAG_AGE,
 ];
 
 /** @param {T.TaskHolder} holder */

@@ -4,11 +4,11 @@ import { html, useState } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';
 import { thatYouMaySee } from '../rights.js';
 import { adjust, go } from '../router.js';
-import { Empty, Failed, Filter, lagCell, Shortened, Waiting } from '../ui/bits.js';
+import { Empty, Failed, Filter, LAG_AGE, lagCell, Shortened, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
 import { GroupLink } from '../ui/names.js';
 import { Table } from '../ui/table.js';
-import { count, countOrUnknown, GROUP_TYPES } from '../words.js';
+import { count, countOrUnknown, GROUP_TYPES, isLate } from '../words.js';
 
 /** @import * as T from '../types.js' */
 
@@ -20,14 +20,17 @@ const VERDICTS = {
   restarting: ['keeps restarting', 'bad-text'], ahead: ['offset beyond the end', 'bad-text'], expiring: ['unread records expire soon', 'bad-text'],
 };
 
+const verdict = (/** @type {T.Group} */ group) => (group.diagnosis === 'well' && isLate(group) ? ['is behind', 'open-text'] : VERDICTS[group.diagnosis]);
+
 /** @type {T.Column<T.Group>[]} */
 const COLUMNS = [
   { head: 'Group', wide: true, by: (group) => group.group_id, cell: (group) => html`<${GroupLink} data-row class="name" id=${group.group_id} />` },
   { head: 'Type', by: (group) => group.group_type, cell: (group) => GROUP_TYPES[group.group_type][0] },
-  { head: 'State', by: (group) => group.diagnosis, cell: (group) => html`<span class=${VERDICTS[group.diagnosis][1]}>${VERDICTS[group.diagnosis][0]}</span>` },
+  { head: 'State', by: (group) => group.diagnosis, cell: (group) => html`<span class=${verdict(group)[1]}>${verdict(group)[0]}</span>` },
   { head: 'Members', number: true, rank: 2, by: (group) => group.members, cell: (group) => count(group.members) },
   { head: 'Lag', number: true, by: (group) => group.lag_stable, cell: lagCell, hint: 'Unread offsets up to the last stable offset' },
   { head: 'Lag to end', number: true, by: (group) => group.lag_high_watermark, cell: (group) => countOrUnknown(group.lag_high_watermark), hint: 'Unread offsets up to the high watermark, including offsets that open transactions hold back' },
+  LAG_AGE,
   { head: 'Topics', rank: 3, wide: true, cell: (group) => group.topics.join(', ') },
 ];
 

@@ -72,3 +72,6 @@ export const Notice = ({ kind = '', children }) => html`<div class="notice ${kin
 
 /** The lag in offsets, as `oncelog group show` has it. Markers and aborted records can make it larger than the work that is left. @param {T.Lag} lag */
 export const lagCell = ({ lag_stable: offsets, left_records: records }) => html`<span>${countOrUnknown(offsets)}${records !== null && records !== offsets && html` <small class="dim">(${counted(records, 'record')})</small>`}</span>`;
+
+/** @type {T.Column<T.Lag>} */
+export const LAG_AGE = { head: 'Lag age', number: true, rank: 2, by: (each) => each.lag_age_ms, cell: ({ lag_age_ms: age }) => (age === null ? 'unknown' : age > 0 && lasting(age)), hint: 'The age of the oldest record that the group can read and has not finished' };

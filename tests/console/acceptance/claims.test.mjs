@@ -15,3 +15,14 @@ scene('a share group says whether letters wait, after a reset and after a redriv
   await tab.open('groups/mails/audit');
   await tab.says('[role=alert]', '"mails" is a share group');
 });
+
+scene('a group whose record has waited does not keep up, and both pages have its age', async (tab) => {
+  await broker.change('PATCH', 'groups/stuck/settings', { 'share.auto.offset.reset': 'earliest' });
+  await clients.send('hard', [{ value: 'poison', timestamp: Date.now() - 10_000 }]);
+  await clients.work('stuck', 'hard', 'worker');
+  await tab.open('groups?filter=stuck');
+  await tab.says('tbody tr', /^stuck share is behind 1 1 1 [\d.]+ s hard$/);
+  await tab.open('groups/stuck');
+  await tab.says('.notice', /The group is [\d.]+ s behind/);
+  await clients.stopWorkers();
+});

@@ -13,7 +13,7 @@ scene('a group that has read everything has no record left; one that waits names
   await (await clients.join('mailer', 'invoices')).next();
   await tab.open('groups?filter=mailer');
   await tab.says('thead', 'Members Lag Lag to end');
-  await tab.lists('tbody td', ['mailer', 'classic', 'keeps up', '1', '0', '0', 'invoices']);
+  await tab.lists('tbody td', ['mailer', 'classic', 'keeps up', '1', '0', '0', '', 'invoices']);
   await producer.send('invoices', ['two', 'three']);
   await tab.says('tbody', 'waits for a transaction');
   await tab.page.getByRole('link', { name: 'mailer' }).click();

@@ -11,10 +11,10 @@ const rows = (/** @type {string} */ caption) => `table:has(caption:text("${capti
 scene('a share group shows what is available, in flight and given up, and its dead letters go back once', async (tab) => {
   await queue(broker);
   await tab.open('groups?filter=workers');
-  await tab.says('tbody tr', /^workers share keeps up 2 2 2 jobs$/);
+  await tab.says('tbody tr', /^workers share (keeps up|is behind) 2 2 2 [\d.]+ m?s jobs$/);
   await tab.open('groups/workers');
   await tab.says('.facts-line', 'Share group, running, 2 members');
-  await tab.lists(rows('Offsets'), ['jobs-0 0 1 1 2 2 2']);
+  await tab.says(rows('Offsets'), /^jobs-0 0 1 1 2 2 2 [\d.]+ m?s$/);
   await tab.says(rows('in flight'), /^jobs-0 0 worker-1 1 of 5 1[45] min/);
   await tab.lists(rows('given up'), ['jobs-0 4 rejected at attempt 1 dead-lettered', 'jobs-0 2 rejected at attempt 1 dead-lettered']);
   await tab.says(rows('Members'), /^worker-1 .* all of jobs$/);
