@@ -42,6 +42,14 @@ function Destination({ path, draft, copy }) {
   return html`<p class="dim destination">${answer ? html`This key goes to <strong>partition ${answer.partition}</strong>, as with ${own}. Records that ${other} wrote with it may be in another.` : record?.key === null ? 'A record without a key goes to any partition.' : '…'}</p>`;
 }
 
+/** A key that is held down sends one record. @param {KeyboardEvent} event @param {(event: Event) => void} send @param {() => void} close */
+function press(event, send, close) {
+  if (event.key === 'Escape') { event.preventDefault(); close(); }
+  const isShortcut = event.ctrlKey || event.metaKey;
+  if (event.key !== 'Enter' || (!isShortcut && event.target instanceof HTMLTextAreaElement)) return;
+  if (event.repeat) event.preventDefault(); else if (isShortcut) send(event);
+}
+
 /** @param {{ topic: T.Topic, copy: T.Entry | null, onSent: () => void, onClose: () => void }} props */
 export function Produce({ topic, copy, onSent, onClose }) {
   const place = `${topic.id} ${copy?.partition} ${copy?.offset}`;
@@ -82,7 +90,7 @@ export function Produce({ topic, copy, onSent, onClose }) {
     };
     if (await attempt(write)) onSent();
   };
-  return html`<section class="dock" aria-label="Send a record"><form onSubmit=${send} onKeyDown=${(/** @type {KeyboardEvent} */ event) => { if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) send(event); if (event.key === 'Escape') { event.preventDefault(); onClose(); } }}>
+  return html`<section class="dock" aria-label="Send a record"><form onSubmit=${send} onKeyDown=${(/** @type {KeyboardEvent} */ event) => press(event, send, onClose)}>
     <header><h2>Send a ${copy ? 'copy' : 'record'} to${!copy && ` ${topic.name}`}</h2>
       ${copy && html`<select aria-label="Topic" value=${draft.topic} onChange=${(/** @type {T.Typed} */ event) => set({ ...draft, topic: event.target.value, partition: '' })}><option value="">${topic.name}</option>${others.map((each) => html`<option>${each.name}</option>`)}</select>`}<span class="push"></span><button type="button" class="quiet" onClick=${onClose}>Close</button></header>
     <div class="dock-fields">

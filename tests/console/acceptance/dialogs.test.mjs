@@ -90,3 +90,18 @@ scene('an unusable dead-letter topic gets the warning of the command', async (ta
   await tab.click('Save');
   await tab.says('[role=alert]', /dropped, because the topic "dlq.absent" does not exist.*oncelog topic create/);
 });
+
+scene('a key that is held down sends one record', async (tab) => {
+  await clients.create('held');
+  await tab.page.clock.install();
+  await tab.open('topics/held');
+  await tab.press('m');
+  await tab.page.keyboard.down('Control');
+  for (let repeat = 0; repeat < 4; repeat += 1) {
+    await tab.page.keyboard.down('Enter');
+    await tab.says('.dock .notice', 'Stored');
+    await tab.lists('.dock button.main', ['Send']);
+    await tab.page.clock.fastForward(1000);
+  }
+  assert.equal((await values('held')).length, 1);
+});
