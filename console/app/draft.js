@@ -28,11 +28,14 @@ export const draftOf = (copy) => ({
  */
 export const keptPartition = ({ topic, key, keySubject }, copy) => (copy && !topic && !keySubject && key === draftOf(copy).key ? copy.partition : null);
 
-/** JSON for a subject, or for the schema of the original. The broker keeps the original's bytes unless it is edited. @param {string} text @param {string} subject @param {T.Bytes | null | undefined} original */
-function encoded(text, subject, original) {
-  if (subject) return { text, subject };
+/**
+ * JSON for a subject, or for the schema of the original. The broker keeps the original's bytes if they mean this JSON in the topic.
+ * @param {string} text @param {string} subject @param {T.Bytes | null | undefined} original @param {string} otherTopic there the id may name another schema
+ */
+function encoded(text, subject, original, otherTopic) {
+  if (subject) return { text, subject, message: original?.schema?.message };
   if (!original?.schema || decoded(original) === undefined) throw new Error('Name the subject whose schema encodes the value.');
-  return text === decoded(original) ? { base64: base64(original) } : { base64: base64(original), schema: { id: original.schema.id, decoded: { text } } };
+  return text === decoded(original) && !otherTopic ? { base64: base64(original) } : { base64: base64(original), schema: { id: original.schema.id, decoded: { text } } };
 }
 
 /** @param {string} what @param {string} text @param {string} format */
@@ -48,7 +51,7 @@ function bytesOf(what, text, format) {
 
 /** Converts the form to an API request. Throws a message for the user if a field is invalid. @param {ReturnType<typeof draftOf>} draft @param {Copy | null} copy */
 export function recordOf(draft, copy) {
-  const { key, keyFormat, keySubject, value, format, subject, partition, headers, transaction } = draft;
+  const { key, keyFormat, keySubject, value, format, subject, topic, partition, headers, transaction } = draft;
   const copied = [...copy?.headers ?? []];
   const header = (/** @type {string} */ typed) => {
     const at = copied.findIndex((each) => line(each) === typed);
@@ -57,8 +60,8 @@ export function recordOf(draft, copy) {
     return { name, value: text === '(null)' ? null : text.startsWith('(base64) ') ? bytesOf(`header ${name}`, text.replace('(base64) ', ''), 'base64') : { text } };
   };
   return {
-    key: key === '' && copy?.key?.size !== 0 ? null : keyFormat === 'schema' || keySubject ? encoded(key, keySubject, copy?.key) : bytesOf('key', key, keyFormat),
-    value: format === 'schema' ? encoded(value, subject, copy?.value) : bytesOf('value', hasCrlf(copy?.value) && format !== 'base64' ? value.replaceAll('\n', '\r\n') : value, format),
+    key: key === '' && copy?.key?.size !== 0 ? null : keyFormat === 'schema' || keySubject ? encoded(key, keySubject, copy?.key, topic) : bytesOf('key', key, keyFormat),
+    value: format === 'schema' ? encoded(value, subject, copy?.value, topic) : bytesOf('value', hasCrlf(copy?.value) && format !== 'base64' ? value.replaceAll('\n', '\r\n') : value, format),
     headers: headers.split('\n').filter((each) => each.trim()).map(header),
     ...(partition === 'librdkafka' ? { partition: null, partitioner: partition } : { partition: partition === '' ? keptPartition(draft, copy) : Number(partition) }), transaction: transaction || null,
   };

@@ -5,7 +5,7 @@ export type { Content };
 
 export type Bytes = { size: number, text?: string, base64?: string, cut?: boolean, skipped?: number, schema?: Schema };
 /** Without a registry, only the id is known. */
-export type Schema = { id: number, format: string | null, decoded: Bytes | null, error: string | null };
+export type Schema = { id: number, format: string | null, message?: string, decoded: Bytes | null, error: string | null };
 export type Header = { name: string, value: Bytes | null };
 export type Page<Each> = { total: number, items: Each[] };
 export type Client = { client_id: string | null, address: string };

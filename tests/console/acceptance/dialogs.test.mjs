@@ -1,5 +1,7 @@
 // An action does what its dialog has shown, and nothing else.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { textOf } from '../stage/clients.mjs';
 import { failingQueue } from '../stage/queue.mjs';
 import { Broker, broker, clients, scene, times } from '../stage/stage.mjs';
@@ -104,4 +106,40 @@ scene('a key that is held down sends one record', async (tab) => {
     await tab.page.clock.fastForward(1000);
   }
   assert.equal((await values('held')).length, 1);
+});
+
+/** Starts a broker whose registry has the schema that this function gives for a URL. @param {(url: string) => object} schemaAt */
+async function withRegistry(schemaAt) {
+  const registry = createServer((request, response) => response.end(JSON.stringify({ id: 7, ...schemaAt(request.url ?? '') }))).listen(0, '127.0.0.1').unref();
+  await once(registry, 'listening');
+  return new Broker().start({ 'console.schema_registry': `http://127.0.0.1:${/** @type {import('node:net').AddressInfo} */ (registry.address()).port}` });
+}
+
+const hexOf = async (/** @type {Broker} */ own, /** @type {string} */ topic) => (await own.clients.read(topic)).map(({ value }) => Buffer.from(value ?? '', 'base64').toString('hex'));
+
+scene('a copy to a topic in which its id means another schema is encoded again', async (tab) => {
+  const fields = ['cents', 'fee'].map((name) => ({ name, type: 'long' }));
+  const own = await withRegistry((url) => ({ schema: JSON.stringify({ type: 'record', name: 'Payment', fields: url.includes('staged') ? fields.toReversed() : fields }) }));
+  await own.clients.create('staged');
+  await own.clients.send('live', [{ value: Buffer.from('00000000075402', 'hex') }]);
+  await tab.open('topics/live?record=0.0', own);
+  await tab.says('.drawer .bytes', '"cents": 42, "fee": 1');
+  await tab.click('Edit a copy');
+  await tab.page.getByLabel('Topic', { exact: true }).selectOption('staged');
+  await tab.click('Send');
+  await tab.says('.dock .notice', 'offset 0');
+  assert.deepEqual(await hexOf(own, 'staged'), ['00000000070254']);
+});
+
+scene('a copy of a Protobuf record keeps its message when its subject is typed', async (tab) => {
+  const own = await withRegistry(() => ({ schemaType: 'PROTOBUF', schema: 'syntax = "proto3"; package shop; message Order { int32 id = 1; } message Refund { int32 id = 1; }' }));
+  await own.clients.send('events', [{ value: Buffer.from('000000000702020801', 'hex') }]);
+  await tab.open('topics/events?record=0.0', own);
+  await tab.says('.drawer .bytes', '"id": 1');
+  await tab.click('Edit a copy');
+  await tab.page.locator('#value').fill('{"id": 2}');
+  await tab.page.getByLabel('Subject of the value').fill('events-value');
+  await tab.click('Send');
+  await tab.says('.dock .notice', 'offset 1');
+  assert.equal((await hexOf(own, 'events'))[1], '000000000702020802');
 });
