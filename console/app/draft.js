@@ -56,7 +56,7 @@ export function recordOf(draft, copy) {
   const header = (/** @type {string} */ typed) => {
     const at = copied.findIndex((each) => line(each) === typed);
     if (at >= 0) return copied.splice(at, 1)[0];
-    const [name, text = ''] = typed.split(/:(.*)/s).map((each) => each.trim());
+    const [name, text = ''] = typed.split(/[:=](.*)/s).map((each) => each.trim());
     return { name, value: text === '(null)' ? null : text.startsWith('(base64) ') ? bytesOf(`header ${name}`, text.replace('(base64) ', ''), 'base64') : { text } };
   };
   return {

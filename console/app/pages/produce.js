@@ -96,7 +96,7 @@ export function Produce({ topic, copy, onSent, onClose }) {
     <div class="dock-fields">
       <label class="field key-field"><span>Key <small>${draft.keyFormat === 'base64' ? 'as base64' : draft.keyFormat === 'schema' ? 'as JSON' : copy?.key?.size === 0 ? 'empty: 0 bytes, as in the original' : 'empty: no key'}</small></span><input ref=${first} value=${draft.key} onInput=${edit('key')} spellcheck="false" autocomplete="off" /></label>
       <label class="field part-field"><span>Partition</span><select value=${draft.partition} onChange=${edit('partition')}><option value="">${kept === null ? 'by key, as Java' : `same (${kept})`}</option><option value="librdkafka">by key, as librdkafka</option>${Array.from({ length: target.partitions }, (_, n) => html`<option value=${n}>${n}</option>`)}</select></label>
-      <label class="field header-field"><span>Headers <small>name: value, one per line</small></span><textarea rows="2" value=${draft.headers} onInput=${edit('headers')} spellcheck="false"></textarea></label>
+      <label class="field header-field"><span>Headers <small>name: value or name=value, one per line</small></span><textarea rows="2" value=${draft.headers} onInput=${edit('headers')} spellcheck="false"></textarea></label>
       <div class="field value-field"><div class="field-head"><label for="value">Value</label><${Choice} label="Value is" name="format" value=${draft.format} options=${FORMATS} onChange=${setFormat} /></div>
         <textarea id="value" rows="5" value=${draft.format === 'null' ? '' : draft.value} disabled=${draft.format === 'null'} onInput=${edit('value')} spellcheck="false"></textarea></div>
     </div>

@@ -4,9 +4,9 @@ import test from 'node:test';
 import { draftOf, recordOf } from '../../../console/app/draft.js';
 
 test('what is typed', () => {
-  assert.deepEqual(recordOf({ ...draftOf(null), headers: 'url: a:b\n\nbare\nnone: (null)\nraw: (base64) /w', partition: '0' }, null), {
+  assert.deepEqual(recordOf({ ...draftOf(null), headers: 'url: a:b=c\nid=a:b\n\nbare\nnone: (null)\nraw: (base64) /w', partition: '0' }, null), {
     key: null, value: { text: '' }, partition: 0, transaction: null,
-    headers: [{ name: 'url', value: { text: 'a:b' } }, { name: 'bare', value: { text: '' } }, { name: 'none', value: null }, { name: 'raw', value: { base64: '/w==' } }],
+    headers: [{ name: 'url', value: { text: 'a:b=c' } }, { name: 'id', value: { text: 'a:b' } }, { name: 'bare', value: { text: '' } }, { name: 'none', value: null }, { name: 'raw', value: { base64: '/w==' } }],
   });
 });
 
