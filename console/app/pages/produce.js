@@ -13,10 +13,10 @@ import { lasting } from '../words.js';
 const TRANSACTIONS = [['', 'None'], ['commit', 'Commit'], ['abort', 'Abort'], ['open', 'Leave open']];
 /** @type {Record<string, string>} */
 const MEANS = {
-  '': 'Every consumer gets the record at once.',
+  '': 'A read_committed consumer gets the record once no earlier transaction is open in its partition.',
   commit: 'The record is sent in a transaction of its own, which is then committed.',
   abort: 'The record is stored, and read_committed consumers never get it.',
-  open: 'The transaction stays open. read_committed consumers of the partition wait until you end it here, or until it times out after 60 s.',
+  open: 'The transaction stays open. read_committed consumers of the partition wait until you end it here, or until it times out.',
 };
 const FORMATS = [['text', 'Text'], ['json', 'JSON'], ['schema', 'Schema', 'JSON that is encoded as Avro, Protobuf or JSON Schema'], ['base64', 'Base64'], ['null', 'Tombstone']];
 
@@ -116,15 +116,20 @@ function Sent({ sent, again }) {
   const { topic, partition, offset, transactional_id: id } = sent;
   const left = sent.deadline - Date.now();
   useTick(1000);
-  const [state, setState] = useState(sent.state);
+  const path = /** @type {const} */ (`/v1/transactions/${encodeURIComponent(id ?? '')}`);
+  const { answer: txn } = useAsk(sent.state === 'open' ? path : null, {}, { every_ms: 1000 });
+  if (txn && sent.state === 'open' && (txn.state !== 'Ongoing' || txn.producer_epoch !== sent.producer_epoch)) sent.state = 'ended';
+  const { state } = sent;
   const { problem, attempt } = useAttempt();
   const end = async (/** @type {'commit' | 'abort'} */ outcome) => {
-    if (!await attempt(() => change('POST', `/v1/transactions/${encodeURIComponent(id ?? '')}/${outcome}`, { producer_epoch: sent.producer_epoch }))) return;
-    sent.state = outcome === 'commit' ? 'committed' : 'aborted';
-    setState(sent.state);
+    const ask = async () => {
+      await change('POST', `${path}/${outcome}`, { producer_epoch: sent.producer_epoch });
+      sent.state = outcome === 'commit' ? 'committed' : 'aborted';
+    };
+    if (!await attempt(ask)) return;
     again();
   };
-  return html`<div class="notice ${state === 'open' ? 'open' : 'good'}" role="status"><p>Stored in partition ${partition} at offset <${Link} to=${['topics', topic]} query=${{ partition, record: `${partition}.${offset}` }}>${offset}</${Link}>${
-    state === 'open' ? html`. Its transaction, <${Owner} of=${sent} />, ${left > 0 ? `is open for another ${lasting(left)}` : 'has timed out'}.` : state === 'aborted' ? ', and aborted: read_committed consumers never get it.' : state ? ', and committed.' : '.'}</p>
+  return html`<div class="notice ${state === 'open' ? 'open' : state === 'ended' ? '' : 'good'}" role="status"><p>Stored in partition ${partition} at offset <${Link} to=${['topics', topic]} query=${{ partition, record: `${partition}.${offset}` }}>${offset}</${Link}>${
+    state === 'open' ? html`. Its transaction, <${Owner} of=${sent} />, ${left > 0 ? `is open for another ${lasting(left)}` : 'has timed out'}.` : state === 'ended' ? '. Its transaction was ended elsewhere or has timed out. The offset leads to its outcome.' : state === 'aborted' ? ', and aborted: read_committed consumers never get it.' : state ? ', and committed.' : '.'}</p>
     ${state === 'open' && left > 0 && html`<button type="button" onClick=${() => end('commit')}>Commit</button><button type="button" onClick=${() => end('abort')}>Abort</button>`}<${Refused} problem=${problem} /></div>`;
 }

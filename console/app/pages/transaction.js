@@ -126,7 +126,7 @@ function Act({ action, txn, path, onClose }) {
   const [isAny, setAny] = useState(false);
   const id = txn.transactional_id;
   const shown = { onClose, onDo: () => change('POST', `${path}/${action}`, isAny ? {} : { producer_epoch: txn.producer_epoch, started_unix_ms: txn.started_unix_ms ?? -1 }) };
-  if (action === 'commit') return html`<${Confirm} title="Commit the transaction of ${id}?" action="Commit transaction" danger=${false} ...${shown}><p>This transaction was left open in the console. After the commit, every consumer can read its record.</p></${Confirm}>`;
+  if (action === 'commit') return html`<${Confirm} title="Commit the transaction of ${id}?" action="Commit transaction" danger=${false} ...${shown}><p>This transaction was left open in the console. After the commit, read_committed consumers get its record once no earlier transaction is open in its partition.</p></${Confirm}>`;
   if (action === 'fence') return html`<${Confirm} title="Fence the producer of ${id}?" action="Fence producer" ...${shown}><p>The current producer can no longer use this transactional id, and its next call fails with a fatal error.${txn.state === 'Ongoing' ? ' The open transaction is aborted.' : ''} Use fencing to stop an instance that you cannot reach.</p>
     <label class="switch"><input type="checkbox" checked=${isAny} onChange=${() => setAny(!isAny)} /><span>Also if the id has another transaction or producer by then</span></label></${Confirm}>`;
   return html`<${Confirm} title="Abort the transaction of ${id}?" action="Abort transaction" ...${shown}>

@@ -26,3 +26,17 @@ scene('a group whose record has waited does not keep up, and both pages have its
   await tab.says('.notice', /The group is [\d.]+ s behind/);
   await clients.stopWorkers();
 });
+
+scene('the send form promises no delivery behind an open transaction, and offers no commit after an abort', async (tab) => {
+  await clients.create('behind');
+  await tab.open('topics/behind');
+  await tab.press('m');
+  await tab.choose('Leave open');
+  await tab.click('Send');
+  await tab.counts('.dock button:text-is("Commit")', 1);
+  await broker.change('POST', 'transactions/console-1/abort');
+  await tab.says('.dock .notice', 'was ended elsewhere');
+  await tab.counts('.dock button:text-is("Commit")', 0);
+  await tab.choose('None');
+  await tab.says('.means', 'once no earlier transaction is open');
+});
