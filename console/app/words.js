@@ -142,3 +142,6 @@ export const FENCINGS = {
   Restore: ['restore', 'The broker started on restored data, which may lack records of this producer. The application must create a new producer.'],
   StaleEpoch: ['stale_epoch', 'A producer that was already fenced sent another request. The earlier entry for this id says why it was fenced.'],
 };
+
+/** A user's name as it was typed, in every form. */
+export const nameIn = (/** @type {string} */ typed) => typed.trim().replace(/^User:/, '');

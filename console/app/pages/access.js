@@ -7,7 +7,7 @@ import { Choice, Empty, Failed, Filter, Shortened, Waiting } from '../ui/bits.js
 import { Confirm } from '../ui/dialog.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { count, counted } from '../words.js';
+import { count, counted, nameIn } from '../words.js';
 import { Quotas } from './quotas.js';
 
 /** @import * as T from '../types.js' */
@@ -32,8 +32,6 @@ function on({ resource, pattern, name }) {
   return html`${pattern === 'prefixed' ? `every ${resource} that begins with` : resource} <b><${Raw} text=${name} cut=${250} /></b>`;
 }
 const sentence = (/** @type {T.Rule} */ rule) => html`On ${on(rule)}, ${who(rule.principal)} ${what(rule)}${rule.host !== '*' && ` from ${visible(rule.host)}`}.`;
-/** A user's name as it was typed, for a new user and for a rule alike. */
-const nameIn = (/** @type {string} */ typed) => typed.trim().replace(/^User:/, '');
 const pathOf = (/** @type {string} */ user) => `/v1/users/${encodeURIComponent(user)}`;
 
 /** @param {{ query: T.Given }} props */

@@ -6,7 +6,7 @@ import { Failed, Shortened } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
 import { Table } from '../ui/table.js';
 import { Raw } from '../ui/text.js';
-import { size } from '../words.js';
+import { nameIn, size } from '../words.js';
 
 /** @import * as T from '../types.js' */
 
@@ -42,7 +42,8 @@ function Edit({ quota, onClose }) {
   const field = (/** @type {string} */ key, /** @type {string} */ label, /** @type {string} */ hint) => html`<label class="field" key=${key}><span>${label} <small>${hint}</small></span>
     <input value=${draft[key] ?? ''} onInput=${(/** @type {T.Typed} */ event) => set({ ...draft, [key]: event.target.value })} autocomplete="off" spellcheck="false" /></label>`;
   const save = async () => {
-    const entity = quota?.entity ?? Object.fromEntries(PARTS.filter(([kind]) => draft[kind]).map(([kind]) => [kind, draft[kind] === DEFAULT ? null : draft[kind]]));
+    const names = [['user', nameIn(draft.user ?? '')], ['client-id', draft['client-id']?.trim()]].filter(([, name]) => name);
+    const entity = quota?.entity ?? Object.fromEntries(names.map(([kind, name]) => [kind, name === DEFAULT ? null : name]));
     // A new quota leaves alone what its entity has already.
     const rates = Object.fromEntries(RATES.filter(([key]) => quota || draft[key].trim()).map(([key]) => [key, draft[key]]));
     if (Object.keys(entity).length === 0 || Object.keys(rates).length === 0) throw new Error('Name a user or a client id, and at least one rate.');

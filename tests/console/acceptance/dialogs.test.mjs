@@ -143,3 +143,16 @@ scene('a copy of a Protobuf record keeps its message when its subject is typed',
   await tab.says('.dock .notice', 'offset 1');
   assert.equal((await hexOf(own, 'events'))[1], '000000000702020802');
 });
+
+scene('a quota reads its user as the other forms do, and its rate as the command does', async (tab) => {
+  await tab.open('access');
+  for (const [user, label, rate] of [['User:shop', 'Writes', '1MiB'], ['shop ', 'Reads', '2 MiB/s']]) {
+    await tab.click('New quota');
+    await tab.page.locator('dialog').getByLabel(/^User/).fill(user);
+    await tab.page.locator('dialog').getByLabel(label).fill(rate);
+    await tab.click('Save');
+    await tab.counts('dialog', 0);
+    assert.deepEqual((await broker.get('quotas')).items.map((/** @type {{ entity: object }} */ each) => each.entity), [{ user: 'shop' }]);
+  }
+  await tab.says('tbody tr', 'shop any 1 MiB/s 2 MiB/s');
+});
