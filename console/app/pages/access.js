@@ -46,7 +46,7 @@ export function Access({ query }) {
   const users = [
     { head: 'User', wide: true, cell: (user) => html`<${Raw} text=${user.name} cut=${250} />` },
     { head: 'Signs in with', cell: (user) => user.mechanisms.join(', '), rank: 2 }, { head: 'Rules', number: true, cell: (user) => count(user.rules) },
-    { head: 'Actions', act: true, cell: (user) => html`${button('New password…', html`<${Password} user=${user} onClose=${close} />`)}${button('Remove…', html`<${RemoveUser} user=${user} onClose=${close} />`)}` },
+    { head: 'Actions', act: true, cell: (user) => html`${button('New password…', html`<${Password} user=${user} onClose=${close} />`)}${button('Remove…', html`<${RemoveUser} user=${user} isOwn=${nameIn(broker?.user ?? '') === user.name} superUsers=${answer?.super_users} onClose=${close} />`)}` },
   ];
   /** @type {T.Column<T.Rule>[]} */
   const rules = [
@@ -87,9 +87,11 @@ function Password({ user, onClose }) {
     <label class="field"><span>Password</span><input type="password" required autofocus=${!!user} value=${password} onInput=${(/** @type {T.Typed} */ event) => setPassword(event.target.value)} autocomplete="new-password" /></label></${Confirm}>`;
 }
 
-/** @param {{ user: T.User, onClose: () => void }} props */
-const RemoveUser = ({ user, onClose }) => html`<${Confirm} title="Remove ${user.name}?" action="Remove user" onClose=${onClose} onDo=${() => change('DELETE', pathOf(user.name))}>
-  <p>The password stops working and the user's console sessions end. Open Kafka connections stay until they next authenticate.${user.rules > 0 && ` ${counted(user.rules, 'rule stays', 'rules stay')} in force for this name.`}</p>${declared(user)}</${Confirm}>`;
+/** @param {{ user: T.User, isOwn: boolean, superUsers?: string[], onClose: () => void }} props */
+const RemoveUser = ({ user, isOwn, superUsers, onClose }) => html`<${Confirm} title="Remove ${user.name}?" action="Remove user" onClose=${onClose} onDo=${() => change('DELETE', pathOf(user.name))}>
+  <p>The password stops working and the user's console sessions end. Open Kafka connections stay until they next authenticate.${user.rules > 0 && ` ${counted(user.rules, 'rule stays', 'rules stay')} in force for this name.`}</p>
+  ${isOwn && html`<p class="bad-text">This is your own account, so you will be signed out.</p>`}
+  ${superUsers?.length === 1 && superUsers[0] === `User:${user.name}` && html`<p class="bad-text">This is the only super user. Without it, only users whom a rule allows to alter the cluster can change users and rules.</p>`}${declared(user)}</${Confirm}>`;
 
 /** @param {{ rule: T.Rule, onClose: () => void }} props */
 const RemoveRule = ({ rule, onClose }) => html`<${Confirm} title="Remove this rule?" action="Remove rule" onClose=${onClose} onDo=${() => change('DELETE', '/v1/rules', rule)}>

@@ -146,3 +146,13 @@ scene('users and rules are added and removed, and a new password ends the sessio
   assert.match(own.log, /ACL created: .*operator="User:admin"/);
   assert.doesNotMatch(own.log, /never-logged|-pw/);
 });
+
+scene('removing your own account says that it is the only super user', async (tab) => {
+  tab.expectsRefusals = true;
+  await profile.clearCookies();
+  await tab.open('access', await new Broker().start({ 'acl.enabled': 'true', 'acl.super_users': 'User:admin', 'admin.auth': 'always', users: 'admin:admin-pw' }));
+  await fill(tab, { User: 'admin', Password: 'admin-pw' });
+  await Promise.all([tab.page.waitForEvent('load'), tab.press('Enter')]);
+  await inRow(tab, 'admin', 'Remove…');
+  await tab.says('dialog', /your own account.*the only super user/);
+});
