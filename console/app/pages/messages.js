@@ -63,7 +63,7 @@ export function Messages({ topic, query, round, lost, onEdit }) {
   // The age stops increasing once the transaction may have ended.
   const at_ms = answer && (released || lost) ? answer.now_unix_ms : now();
   return html`
-    <${Bar} topic=${topic} query=${query} live=${live} scan=${answer?.scan} again=${outdated ? again : null} />
+    <${Bar} topic=${topic} query=${query} live=${live} scan=${answer?.scan} outdated=${outdated} again=${again} />
     ${!lost && html`<${Failed} problem=${problem} since_ms=${since_ms} again=${again} />`}
     ${broken && !lost && html`<${Notice} kind="bad"><p role="alert"><strong>Follow is interrupted.</strong> The broker refuses to stream new records, which happens when too many pages use Follow. The console retries every 2 seconds.</p></${Notice}>`}
     ${answer ? html`<${LeftOut} scan=${answer.scan} partitions=${topic.partitions} />` : !problem && html`<${Waiting} />`}
@@ -71,14 +71,14 @@ export function Messages({ topic, query, round, lost, onEdit }) {
     ${missed && missed.records > 0 && html`<button type="button" class="missed main" onClick=${() => scrollTo(0, 0)}>${!missed.exact && 'Up to '}${counted(missed.records, 'new record')}</button>`}
     <div class="with-drawer"><div class="log-side">
     ${shown && (shown.rows.length > 0
-      ? html`<${Log} rows=${shown.rows} tracks=${shown.tracks} ...${{ topic, single, turn, opened, record, search, at_ms }} />${!searching && html`<${Scan} ...${{ answer, view, filters, more, again }} />`}`
-      : !searching && html`<${Nothing} ...${{ topic, answer, view, filters, from, more }} />`)}
+      ? html`<${Log} rows=${shown.rows} tracks=${shown.tracks} ...${{ topic, single, turn, opened, record, search, at_ms }} />${!searching && html`<${Scan} ...${{ answer, view, filters, outdated, more, again }} />`}`
+      : !searching && html`<${Nothing} ...${{ topic, answer, view, filters, from, outdated, more }} />`)}
     </div>
     ${/^\d+\.\d+$/.test(record) && html`<${Record} wanted=${record} newer=${beside(1)} older=${beside(-1)} ...${{ topic, onEdit }} />`}</div>`;
 }
 
-/** @param {{ topic: T.Topic, query: T.Given, live: boolean, scan?: T.Scan, again: (() => void) | null }} props `again`: only if there is something new */
-function Bar({ topic, query, live, scan, again }) {
+/** @param {{ topic: T.Topic, query: T.Given, live: boolean, scan?: T.Scan, outdated: boolean, again: () => void }} props */
+function Bar({ topic, query, live, scan, outdated, again }) {
   const { partition = '', from = 'newest', search, key, where, until, view = 'all' } = query;
   const [exporting, setExporting] = useState(false);
   // A phone shows the search alone at first, so that the records begin on the first screen.
@@ -92,9 +92,9 @@ function Bar({ topic, query, live, scan, again }) {
       <option value="newest">newest</option><option value="oldest">oldest</option><option value="offset">offset</option><option value="time">time</option></select></label>
     ${kind === 'offset' && html`<input class="short" type="number" min="0" aria-label="Offset" value=${value} onChange=${(/** @type {T.Typed} */ event) => adjust({ from: `offset:${event.target.value || 0}` })} />`}
     ${kind === 'time' && html`<input type="datetime-local" step="1" aria-label="Time" value=${localTime(Number(value))} onChange=${(/** @type {T.Typed} */ event) => event.target.value && adjust({ from: `time:${new Date(event.target.value).getTime()}` })} />`}
-    <${SearchField} search=${search} />
+    <${SearchField} search=${search} again=${again} />
     <button type="button" class="only-phone kept" aria-expanded=${unfolded} onClick=${() => unfold(!unfolded)}>Options</button>
-    ${again && html`<button type="button" class="quiet kept" title="The log has changed since these rows were read" onClick=${again}>Refresh</button>`}<span class="push"></span>
+    ${outdated && html`<button type="button" class="quiet kept" title="The log has changed since these rows were read" onClick=${again}>Refresh</button>`}<span class="push"></span>
     <${Choice} label="Show" name="view" value=${view} options=${VIEWS} onChange=${(/** @type {string} */ next) => adjust({ view: next === 'all' ? undefined : next })} />
     <label class="switch"><input type="checkbox" checked=${live} onChange=${() => follow(!live)} /><span>Follow</span></label>
     <button type="button" onClick=${() => setExporting(true)}>Download…</button>
@@ -206,32 +206,33 @@ function Progress({ answer: { scan, offsets_left: left, items, dropped }, stop }
 
 const lacks = (/** @type {T.Scan} */ scan) => scan.partitions_left_out + scan.too_large + scan.undecoded + (scan.unparsed ?? 0) + scan.unreadable.length > 0;
 
-/** Ends the sentence about the offsets that were searched. @param {T.Log} log */
-function unsearched({ next, scan, partitions }) {
+/** Ends the sentence about the offsets that were searched. @param {T.Log} log @param {boolean} outdated */
+function unsearched({ next, scan, partitions }, outdated) {
   if (next) return '. The rest has not been searched.';
   if (lacks(scan)) return '. The search is incomplete, as the notice above says.';
+  if (outdated) return '. The log has changed since.';
   return scan.offsets >= stored(partitions) ? '. The search is complete.' : '. There are no more records in this direction.';
 }
 
 const stored = (/** @type {T.Bounds[]} */ partitions) => partitions.reduce((sum, each) => sum + each.high_watermark - each.log_start - (each.unused_offsets ?? 0), 0);
 
-/** @param {{ answer: T.Stretch, view: string, filters: T.Filters, more: () => void, again: () => void }} props */
-function Scan({ answer, view, filters, more, again }) {
+/** @param {{ answer: T.Stretch, view: string, filters: T.Filters, outdated: boolean, more: () => void, again: () => void }} props */
+function Scan({ answer, view, filters, outdated, more, again }) {
   const { scan, items, next, dropped } = answer;
   const found = items.length + dropped;
   const search = isFiltered(filters);
-  return html`<p class="scan">${search ? html`${counted(found, 'record contains', 'records contain')} <${Sought} filters=${filters} />, of ${counted(scan.offsets, 'offset')} read${unsearched(answer)}`
+  return html`<p class="scan">${search ? html`${counted(found, 'record contains', 'records contain')} <${Sought} filters=${filters} />, of ${counted(scan.offsets, 'offset')} read${unsearched(answer, outdated)}`
     : `${view === 'committed' ? `${counted(found, 'record')} shown of ` : ''}${counted(scan.offsets, 'offset')}: ${contents(scan)}.`} ${next && html`<button type="button" onClick=${more}>${search ? 'Continue search' : `Read ${PAGE} more`}</button>`}
     ${dropped > 0 && html` The page no longer shows the first ${counted(dropped, 'row')}. <button type="button" class="quiet" onClick=${() => { again(); scrollTo(0, 0); }}>Back to the first row</button>`}</p>`;
 }
 
-/** @param {{ topic: T.Topic, answer: T.Log, view: string, filters: T.Filters, from: string, more: () => void }} props */
-function Nothing({ topic, answer, view, filters, from, more }) {
+/** @param {{ topic: T.Topic, answer: T.Log, view: string, filters: T.Filters, from: string, outdated: boolean, more: () => void }} props */
+function Nothing({ topic, answer, view, filters, from, outdated, more }) {
   const { scan, partitions, next } = answer;
   const search = isFiltered(filters);
   const on = next && html`<button type="button" onClick=${more}>${search ? 'Continue search' : 'Read more'}</button> `;
   const waiting = partitions.reduce((sum, each) => sum + each.high_watermark - each.last_stable_offset, 0);
-  if (search) return html`<${Empty} title=${next ? 'Nothing found yet' : lacks(scan) ? 'Not everything could be searched' : 'Nothing found'}><p class="wrap">No record contains <${Sought} filters=${filters} /> in the ${counted(scan.offsets, 'offset')} that were read${unsearched(answer)}</p><p>${on}<button type="button" onClick=${() => adjust(NO_FILTERS)}>Clear the search</button></p></${Empty}>`;
+  if (search) return html`<${Empty} title=${next ? 'Nothing found yet' : lacks(scan) ? 'Not everything could be searched' : 'Nothing found'}><p class="wrap">No record contains <${Sought} filters=${filters} /> in the ${counted(scan.offsets, 'offset')} that were read${unsearched(answer, outdated)}</p><p>${on}<button type="button" onClick=${() => adjust(NO_FILTERS)}>Clear the search</button></p></${Empty}>`;
   if (scan.too_large + scan.unreadable.length > 0 && !next) return null;
   if (stored(partitions) === 0) return html`<${Empty} title="No records yet"><p>Press <kbd>m</kbd> to send a record, or run this in a terminal:</p><${Command} before="echo hello | kcat -b" after="-t ${topic.name} -P" /></${Empty}>`;
   if (view === 'committed' && scan.offsets + waiting > 0) {

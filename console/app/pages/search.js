@@ -6,7 +6,7 @@ import { PAGE } from '../reading.js';
 import { may } from '../rights.js';
 import { adjust, Link } from '../router.js';
 import { standing } from '../rows.js';
-import { Empty, Failed, Meter, Notice } from '../ui/bits.js';
+import { Empty, Failed, Meter, Notice, Shortened } from '../ui/bits.js';
 import { Short } from '../ui/bytes.js';
 import { ExactFields, filtersOf, isFiltered, LeftOut, SearchField, Sought } from '../ui/filters.js';
 import { Table } from '../ui/table.js';
@@ -24,10 +24,10 @@ const hitsIn = (/** @type {Found['logs']} */ logs) => [...logs.values()].reduce(
 
 /**
  * Searches until a page of records is found or all is read.
- * @param {string[]} topics @param {T.Filters} filters @param {string[]} closed the search starts again when these change, and so forgets their hits
+ * @param {string[]} topics @param {T.Filters} filters @param {unknown} round the search starts again when this changes, and so forgets its hits
  */
-function useSearch(topics, filters, closed) {
-  const key = JSON.stringify([topics, filters, closed]);
+function useSearch(topics, filters, round) {
+  const key = JSON.stringify([topics, filters, round]);
   const [found, set] = useState(NOTHING);
   const [run, setRun] = useState({ key: '', before: NOTHING, isStopped: false });
   useEffect(() => {
@@ -64,14 +64,19 @@ function useSearch(topics, filters, closed) {
 /** @param {{ query: T.Given }} props */
 export function Search({ query }) {
   const hasRules = useAsk('/v1/broker').answer?.security === 'acls';
-  const { answer, problem, again } = useAsk('/v1/topics', { limit: MOST_ITEMS }, { every_ms: hasRules ? 5000 : 0 });
+  const { answer, problem, since_ms, again } = useAsk('/v1/topics', { limit: MOST_ITEMS }, { every_ms: hasRules ? 5000 : 0 });
+  const [round, setRound] = useState(0);
+  // Each search waits for a list of topics that is newer than itself.
+  const began = useMemo(() => ({ here_ms: Date.now(), unix_ms: now() }), [JSON.stringify(query), round]);
+  useEffect(() => { if (answer) again(); }, [began]);
+  const isListed = (since_ms ?? 0) >= began.here_ms;
   const filters = filtersOf(query);
   const named = (query.topics ?? '').split(/[\s,]+/).filter(Boolean);
   const readable = answer?.items.filter((topic) => may(topic, 'Read')) ?? [];
   // A topic that appears later must not start the search again.
-  const topics = useMemo(() => (named.length > 0 ? [...new Set(named)] : readable.filter((topic) => !topic.internal && topic.offsets !== 0).map((topic) => topic.name)), [!answer, JSON.stringify(query)]);
+  const topics = useMemo(() => (named.length > 0 ? [...new Set(named)] : readable.filter((topic) => !topic.internal && topic.offsets !== 0).map((topic) => topic.name)), [isListed, began]);
   const names = new Set(readable.map((topic) => topic.name));
-  const { logs, problems, busy, more, stop } = useSearch(isFiltered(filters) ? topics : [], filters, answer ? topics.filter((topic) => !names.has(topic)) : []);
+  const { logs, problems, busy, more, stop } = useSearch(isFiltered(filters) && isListed ? topics : [], filters, [began, topics.filter((topic) => !names.has(topic))]);
   const hits = [...logs].flatMap(([topic, log]) => log.items.filter((item) => item.kind === 'record').map((item) => {
     const bounds = log.partitions.find((each) => each.partition === item.partition) ?? log.partitions[0];
     return { ...item, topic, standing: standing(item, log.transactions.find((txn) => txn.ref === item.txn), bounds) };
@@ -89,7 +94,7 @@ export function Search({ query }) {
     { head: 'Value', wide: true, cell: (hit) => html`<span class="name mono"><${Short} bytes=${hit.value} none="tombstone" find=${filters.search} /></span>` },
   ];
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['topics']}>Topics</${Link}></nav><h1>Search records</h1></header>
-    <div class="bar" role="search"><${SearchField} search=${query.search} />
+    <div class="bar" role="search"><${SearchField} search=${query.search} again=${() => setRound(round + 1)} />
       <label class="pair"><span>Topics</span><input class="exact" placeholder="all, or a, b, c" spellcheck="false" value=${query.topics ?? ''} onChange=${(/** @type {T.Typed} */ event) => adjust({ topics: event.target.value })} /></label><${ExactFields} query=${query} /></div>
     <${Failed} ...${{ problem, again }} />
     ${[...problems].map(([topic, { message }]) => html`<${Notice} key=${topic} kind="bad"><p role="alert"><strong>${topic} is not searched to its end.</strong> ${message}</p></${Notice}>`)}
@@ -97,5 +102,5 @@ export function Search({ query }) {
     ${busy && html`<${Notice}><${Meter} share=${read / (read + left || 1)} late=${false} label="Search progress" /><p>Searching: ${counted(read, 'offset')} read, ${count(done)} of ${counted(topics.length, 'topic')} done, ${count(hits.length)} found.</p><button type="button" onClick=${stop}>Stop</button></${Notice}>`}
     ${hits.length > 0 && html`<div class="written"><${Table} stack caption="Records that were found" columns=${columns} items=${hits} sorted=${{ head: columns[2].head, down: false }} keyOf=${(/** @type {Hit} */ hit) => `${place(hit)} ${hit.offset}`} /></div>`}
     ${!isFiltered(filters) ? html`<${Empty} title="Follow a record through its topics"><p>Give a text, a key or a field. The search covers all topics that you may read, unless you name some.</p></${Empty}>`
-      : !busy && answer && html`<p class="scan">${counted(hitsIn(logs), 'record has', 'records have')} <${Sought} filters=${filters} />, of ${counted(read, 'offset')} read. ${count(done)} of ${counted(topics.length, 'topic')} ${topics.length === 1 ? 'is' : 'are'} read to the end. ${done < topics.length && html`<button type="button" onClick=${more}>Continue search</button>`}</p>`}`;
+      : !busy && isListed && html`${named.length === 0 && html`<${Shortened} page=${answer} />`}<p class="scan">${counted(hitsIn(logs), 'record has', 'records have')} <${Sought} filters=${filters} />, of ${counted(read, 'offset')} read. ${count(done)} of ${counted(topics.length, 'topic')} ${topics.length === 1 ? 'is' : 'are'} read to the end, as of ${clock(began.unix_ms, now())}. ${hits.length < hitsIn(logs) && `The table has only the last ${count(hits.length)} that were found. `}${done < topics.length && html`<button type="button" onClick=${more}>Continue search</button>`}</p>`}`;
 }

@@ -23,8 +23,9 @@ export function Sought({ filters: { search, key, where, until_unix_ms: until } }
   return html`<${Raw} text=${parts.filter(Boolean).join(' and ')} cut=${1100} />`;
 }
 
-/** @param {{ search?: string }} props */
-export const SearchField = ({ search = '' }) => html`<input id="search" type="search" placeholder="Search keys, values and headers" aria-label="Search keys, values and headers" value=${search}
+/** @param {{ search?: string, again: () => void }} props `again`: Enter repeats an unchanged search */
+export const SearchField = ({ search = '', again }) => html`<input id="search" type="search" placeholder="Search keys, values and headers" aria-label="Search keys, values and headers" value=${search}
+  onKeyDown=${(/** @type {KeyboardEvent & T.Typed} */ event) => event.key === 'Enter' && event.target.value === search && again()}
   onChange=${(/** @type {T.Typed} */ event) => adjust({ search: event.target.value, record: undefined })} onInput=${(/** @type {T.Typed} */ event) => event.target.value === '' && adjust({ search: undefined })} />`;
 
 /** @param {{ query: T.Given }} props */

@@ -40,3 +40,32 @@ scene('the send form promises no delivery behind an open transaction, and offers
   await tab.choose('None');
   await tab.says('.means', 'once no earlier transaction is open');
 });
+
+scene('a search of all topics has those that were empty or absent before, and Enter repeats it', async (tab) => {
+  const own = await new Broker().start();
+  await own.clients.create('empty');
+  await tab.open('search', own);
+  for (const topic of ['empty', 'absent']) await own.clients.send(topic, ['needle']);
+  await tab.page.locator('#search').fill('needle');
+  await tab.press('Enter');
+  await tab.says('.scan', /^2 records have .* 2 of 2 topics/);
+  await own.clients.send('later', ['needle']);
+  await tab.press('Enter');
+  await tab.says('.scan', /^3 records have .* 3 of 3 topics/);
+  await tab.open('topics/later?search=needle');
+  await tab.says('.scan', 'The search is complete.');
+  await own.clients.send('later', ['needle']);
+  await tab.says('.scan', 'The log has changed since.');
+  await tab.page.locator('#search').press('Enter');
+  await tab.says('.scan', /^2 records contain .* The search is complete/);
+});
+
+scene('a search that shows only some of its matches says so', async (tab) => {
+  await clients.send('many', times(1100, () => 'needle'));
+  await tab.open('search?search=needle&topics=many');
+  for (let found = 200; found <= 1000; found += 200) {
+    await tab.says('.scan', `${found.toLocaleString('en')} records have`);
+    await tab.click('Continue search');
+  }
+  await tab.says('.scan', /^1,100 records have .* only the last 1,000/);
+});
