@@ -1,5 +1,5 @@
 // Past transactions from the topic __transactions: a list with its filters, each client's totals, and the readers of a record.
-import { ask, now } from '../api.js';
+import { ask, now, passing, RETRY_MS } from '../api.js';
 import { html, useEffect, useMemo, useState } from '../html.js';
 import { adjust, Link } from '../router.js';
 import { Choice, Failed, Notice, Waiting } from '../ui/bits.js';
@@ -60,7 +60,7 @@ export function useSearch(query, { first = PAGE, requests = REQUESTS, follow = f
       let all = run.key === key ? run.before : NOTHING;
       const length = () => (query.kind === 'fencing' ? all.fencings : all.items).length;
       const wanted = all.scanned ? length() + PAGE : first;
-      set({ key, found: { ...all, problem: null, busy: true } });
+      set({ key, found: { ...all, busy: true } });
       for (let request = 1, busy = true; busy; request += 1) {
         try {
           const from = all.scanned && (all.scanned.next ?? `${all.scanned.end_number}-${Number.MAX_SAFE_INTEGER}`);
@@ -82,7 +82,8 @@ export function useSearch(query, { first = PAGE, requests = REQUESTS, follow = f
   useEffect(() => () => { run.key = ''; }, [key, run]);
   useEffect(() => {
     const isFinished = follow && !found.busy && !found.problem && found.scanned?.next === null;
-    const timer = isFinished ? setInterval(() => { if (!document.hidden) more(); }, FOLLOW_MS) : undefined;
+    const every_ms = isFinished ? FOLLOW_MS : !found.busy && passing(found.problem) && RETRY_MS;
+    const timer = every_ms ? setInterval(() => { if (!document.hidden) more(); }, every_ms) : undefined;
     return () => clearInterval(timer);
   }, [found]);
   return { ...found, more };
@@ -213,7 +214,7 @@ function useTotals(filter, round) {
       /** @type {Map<string | null, T.ClientSummary>} */
       const rows = new Map();
       let totals = UNCOUNTED;
-      for (let from = ''; !totals.isComplete && !totals.problem;) {
+      for (let from = ''; !totals.isComplete && (!totals.problem || passing(totals.problem));) {
         try {
           const { clients, scanned } = await ask('/v1/history-summary', { ...filter, from });
           for (const each of clients) {
@@ -227,6 +228,7 @@ function useTotals(filter, round) {
         }
         if (!isWanted) return;
         set({ key, totals });
+        if (passing(totals.problem)) await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });
       }
     })();
     return () => { isWanted = false; };

@@ -69,3 +69,14 @@ scene('a search that shows only some of its matches says so', async (tab) => {
   }
   await tab.says('.scan', /^1,100 records have .* only the last 1,000/);
 });
+
+scene('the history retries when it says so', async (tab) => {
+  tab.expectsRefusals = true;
+  await (await clients.begin('retried', 'ledger', ['x'])).commit();
+  await tab.page.route('**/v1/history*', (route) => route.abort());
+  await tab.open('transactions?view=past&id=retried');
+  await tab.says('[role=alert]', 'The console retries every 2 seconds.');
+  await tab.page.unrouteAll({ behavior: 'wait' });
+  await tab.lists('.total', ['Showing 1 of 1 transaction.']);
+  await tab.counts('[role=alert]', 0);
+});
