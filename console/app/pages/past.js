@@ -160,8 +160,8 @@ export function Past({ query }) {
   const { outcome = '', until, last = '', id = '', exact } = query;
   const [round, setRound] = useState(0);
   const { since, shown, top } = useMemo(() => ({ since: last ? now() - Number(last) : query.since, shown: query.shown, top: query.top }), [outcome, query.since, until, last, id, exact, round]);
-  const filter = { [exact ? 'id' : 'prefix']: id, outcome, since_unix_ms: since, until_unix_ms: until };
-  const search = useSearch({ ...filter, until_unix_ms: top ?? until }, { first: Number(shown) || PAGE, round });
+  const filter = { [exact ? 'id' : 'prefix']: id, outcome, since_unix_ms: since, until_unix_ms: top ?? until };
+  const search = useSearch(filter, { first: Number(shown) || PAGE, round });
   const totals = useTotals(filter, round);
   const { items, scanned, problem, busy } = search;
   useEffect(() => { if (items.length > PAGE) adjust({ shown: items.length, top: items[0].ended_unix_ms }); }, [items.length]);
@@ -178,6 +178,7 @@ export function Past({ query }) {
       <input type="search" placeholder="Id begins with" aria-label="Id begins with" value=${id} onInput=${(/** @type {T.Typed} */ event) => refilter({ id: event.target.value })} />
       <label class="switch"><input type="checkbox" checked=${!!exact} onChange=${() => refilter({ exact: exact ? undefined : 1 })} /><span>Whole id</span></label>
       <button type="button" onClick=${() => { refilter({}); setRound(round + 1); }}>Refresh</button></div>
+    ${top && html`<${Notice}><p>The list and the counts end at ${zoned(Number(top))}, where they were first read. Refresh shows later transactions.</p></${Notice}>`}
     ${scanned?.state === 'off' && html`<${Notice}><p>The broker writes no history, because <code>transactions.history</code> is off or another topic is named <code>__transactions</code>.</p></${Notice}>`}
     ${items.length > 0 ? html`<p class="scan total">Showing ${count(items.length)} of ${totals.isComplete ? '' : 'at least '}${counted(Math.max(total, items.length), 'transaction')}.</p>
       <${Table} stack caption="Past transactions" columns=${PAST} items=${items} keyOf="number" />` : scanned ? !scanned.next && html`<p class="dim">No such transaction is in the history.${begins}</p>` : busy && html`<${Waiting} />`}

@@ -80,3 +80,17 @@ scene('the history retries when it says so', async (tab) => {
   await tab.lists('.total', ['Showing 1 of 1 transaction.']);
   await tab.counts('[role=alert]', 0);
 });
+
+scene('a history that is loaded again counts what it lists, and says where it ends', async (tab) => {
+  const producer = await clients.begin('reloaded', 'ledger', ['x']);
+  await producer.abort();
+  const [{ ended_unix_ms: top }] = (await broker.get('history?id=reloaded')).items;
+  await producer.send('ledger', ['y']);
+  await producer.abort();
+  // "Look further" leaves this address.
+  await tab.open(`transactions?view=past&id=reloaded&shown=51&top=${top}`);
+  await tab.lists('.total', ['Showing 1 of 1 transaction.']);
+  await tab.says('.notice', 'Refresh shows later transactions.');
+  await tab.click('Refresh');
+  await tab.lists('.total', ['Showing 2 of 2 transactions.']);
+});
