@@ -15,6 +15,7 @@ const PAGE = 50;
 const REQUESTS = 10;
 /** How often a finished search looks at the entries that have come since. */
 const FOLLOW_MS = 2000;
+const OUTCOMES = [['', 'Any outcome'], ['committed', 'Committed'], ['aborted', 'Aborted'], ['fencing', 'Takeovers', 'Producers that another producer or an operator has fenced']];
 const AGES = [['', 'Any time'], ['3600000', 'Last hour'], ['43200000', 'Last 12 hours'], ['86400000', 'Last 24 hours']];
 
 /** @type {Record<T.AbortCause, string>} */
@@ -157,12 +158,12 @@ const Time = ({ label, value, onChange }) => html`<label class="pair">${label} <
 
 /** The list that Grafana's panel of aborts links to. @param {{ query: T.Given }} props */
 export function Past({ query }) {
-  const { outcome = '', until, last = '', id = '', exact } = query;
+  const { outcome = '', kind, until, last = '', id = '', exact } = query;
   const [round, setRound] = useState(0);
-  const { since, shown, top } = useMemo(() => ({ since: last ? now() - Number(last) : query.since, shown: query.shown, top: query.top }), [outcome, query.since, until, last, id, exact, round]);
+  const { since, shown, top } = useMemo(() => ({ since: last ? now() - Number(last) : query.since, shown: query.shown, top: query.top }), [outcome, kind, query.since, until, last, id, exact, round]);
   const filter = { [exact ? 'id' : 'prefix']: id, outcome, since_unix_ms: since, until_unix_ms: top ?? until };
-  const search = useSearch(filter, { first: Number(shown) || PAGE, round });
-  const totals = useTotals(filter, round);
+  const search = useSearch({ ...filter, kind }, { first: Number(shown) || PAGE, round });
+  const totals = useTotals(kind ? null : filter, round);
   const { items, scanned, problem, busy } = search;
   useEffect(() => { if (items.length > PAGE) adjust({ shown: items.length, top: items[0].ended_unix_ms }); }, [items.length]);
   const head = html`<h2 class="section">Past transactions</h2>`;
@@ -172,7 +173,7 @@ export function Past({ query }) {
   const events = [...search.fencings, ...search.moves].sort((a, b) => b.number - a.number);
   const total = totals.clients.reduce((sum, each) => sum + each.commits + aborts(each), 0);
   return html`${head}<div class="bar">
-      <${Choice} label="Outcome" name="outcome" value=${outcome} options=${[['', 'Any outcome'], ['committed', 'Committed'], ['aborted', 'Aborted']]} onChange=${(/** @type {string} */ next) => refilter({ outcome: next })} />
+      <${Choice} label="Outcome" name="outcome" value=${kind ?? outcome} options=${OUTCOMES} onChange=${(/** @type {string} */ next) => refilter(next === 'fencing' ? { kind: next, outcome: undefined } : { kind: undefined, outcome: next })} />
       <select aria-label="Period" value=${isChosen ? 'chosen' : last} onChange=${(/** @type {T.Typed} */ event) => refilter({ last: event.target.value, since: undefined, until: undefined })}>${AGES.map(([age, text]) => html`<option value=${age}>${text}</option>`)}<option value="chosen" disabled>Chosen times</option></select>
       <${Time} label="From" value=${since} onChange=${(/** @type {number} */ next) => refilter({ since: next, last: undefined })} /><${Time} label="To" value=${until} onChange=${(/** @type {number} */ next) => refilter({ since, until: next, last: undefined })} />
       <input type="search" placeholder="Id begins with" aria-label="Id begins with" value=${id} onInput=${(/** @type {T.Typed} */ event) => refilter({ id: event.target.value })} />
@@ -181,9 +182,9 @@ export function Past({ query }) {
     ${top && html`<${Notice}><p>The list and the counts end at ${zoned(Number(top))}, where they were first read. Refresh shows later transactions.</p></${Notice}>`}
     ${scanned?.state === 'off' && html`<${Notice}><p>The broker writes no history, because <code>transactions.history</code> is off or another topic is named <code>__transactions</code>.</p></${Notice}>`}
     ${items.length > 0 ? html`<p class="scan total">Showing ${count(items.length)} of ${totals.isComplete ? '' : 'at least '}${counted(Math.max(total, items.length), 'transaction')}.</p>
-      <${Table} stack caption="Past transactions" columns=${PAST} items=${items} keyOf="number" />` : scanned ? !scanned.next && html`<p class="dim">No such transaction is in the history.${begins}</p>` : busy && html`<${Waiting} />`}
+      <${Table} stack caption="Past transactions" columns=${PAST} items=${items} keyOf="number" />` : scanned ? !scanned.next && !(kind && events.length > 0) && html`<p class="dim">No such ${kind ? 'takeover' : 'transaction'} is in the history.${begins}</p>` : busy && html`<${Waiting} />`}
     <${Reach} search=${search} />
-    ${events.length > 0 && html`<h2 class="section">Fenced producers and moved offsets in the same time</h2><${Table} stack caption="Fenced producers and moved offsets" columns=${EVENTS} items=${events} keyOf=${(/** @type {unknown} */ _, /** @type {number} */ at) => at} />`}
+    ${events.length > 0 && html`<h2 class="section">Fenced producers${!kind && ' and moved offsets in the same time'}</h2><${Table} stack caption="Fenced producers and moved offsets" columns=${EVENTS} items=${events} keyOf=${(/** @type {unknown} */ _, /** @type {number} */ at) => at} />`}
     <${Clients} ...${totals} />`;
 }
 
@@ -204,12 +205,13 @@ const added = (a, b) => ({ ...a, ...Object.fromEntries(Object.entries(b).map(([n
 /** @type {Totals} */
 const UNCOUNTED = { clients: [], entries: 0, left: 0, isComplete: false, problem: null };
 
-/** Adds up page after page until all is counted. @param {T.Query} filter @param {number} round another one starts over */
+/** Adds up page after page until all is counted. @param {T.Query | null} filter null: nothing is counted @param {number} round another one starts over */
 function useTotals(filter, round) {
   const [tries, setTries] = useState(0);
   const key = JSON.stringify([filter, round, tries]);
   const [seen, set] = useState({ key, totals: UNCOUNTED });
   useEffect(() => {
+    if (!filter) return undefined;
     let isWanted = true;
     (async () => {
       /** @type {Map<string | null, T.ClientSummary>} */

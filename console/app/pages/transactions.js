@@ -116,5 +116,5 @@ function Present({ query }) {
         <span class="push"></span><${Filter} what="ids" value=${filter} /></div>
     ${ids.items.length > 0 ? html`<${Ids} items=${ids.items} />` : ids.answer ? html`<p class="dim">${filter ? 'No transactional id matches the filter.' : 'No transaction is open.'}</p>` : !ids.problem && html`<${Waiting} />`}
     <${Shortened} page=${ids.answer} filtered />
-    ${fencings.answer && html`<div class="section-head"><h2 class="section">Fenced producers</h2><${Link} to=${['transactions']} query=${{ view: 'past' }}>Earlier ones</${Link}></div><${Fencings} ...${fencings.answer} />`}`;
+    ${fencings.answer && html`<div class="section-head"><h2 class="section">Fenced producers</h2><${Link} to=${['transactions']} query=${{ view: 'past', kind: 'fencing' }}>Earlier ones</${Link}></div><${Fencings} ...${fencings.answer} />`}`;
 }

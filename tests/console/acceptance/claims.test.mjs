@@ -94,3 +94,16 @@ scene('a history that is loaded again counts what it lists, and says where it en
   await tab.click('Refresh');
   await tab.lists('.total', ['Showing 2 of 2 transactions.']);
 });
+
+scene('"Earlier ones" finds a takeover however many transactions have followed', async (tab) => {
+  await clients.producer('usurped', { 'client.id': 'first' });
+  const second = await clients.producer('usurped', { 'client.id': 'second' });
+  for (let round = 0; round < 51; round += 1) {
+    await second.send('ledger', ['x']);
+    await second.commit();
+  }
+  await tab.open('transactions');
+  await tab.page.getByRole('link', { name: 'Earlier ones' }).click();
+  await tab.says('tbody tr', /usurped: second \S+ took over from first/);
+  assert.ok(await tab.page.getByRole('radio', { name: 'Takeovers' }).isChecked());
+});
