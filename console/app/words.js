@@ -106,6 +106,15 @@ export const place = (/** @type {import('./types.js').Place} */ { topic, partiti
 /** "17", or "17 to 20". Offsets have no separators, so that they can be given to a command. @param {{ first_offset: number, last_offset: number }} range */
 export const span = ({ first_offset: first, last_offset: last }) => (first === last ? `${first}` : `${first} to ${last}`);
 
+/**
+ * The age at which a transaction times out. A restart of the broker gives it its timeout anew.
+ * @param {{ age_ms?: number | null, timeout_ms?: number | null, time_left_ms?: number | null }} txn
+ */
+export function timeLimit({ age_ms: age, timeout_ms: timeout, time_left_ms: rest }) {
+  const expected = rest ? (age ?? 0) + rest : 0;
+  return expected > (timeout ?? 0) + 1000 ? expected : timeout ?? 0;
+}
+
 /** Every healthy transaction holds readers back for a moment, which is not worth a word. */
 export const isLong = (/** @type {number | undefined} */ held_ms) => (held_ms ?? 0) >= 1000;
 
@@ -120,7 +129,7 @@ export const shortClient = (id) => id.replace(/(-[\da-f]{8})(?:-[\da-f]{4}){3}-[
 
 /** Plain labels for Kafka's state names. @type {Record<string, [word: string, meaning: string]>} */
 export const STATES = {
-  Empty: ['idle', 'The producer has not begun a transaction since it started.'],
+  Empty: ['idle', 'No transaction has begun since the id was last initialized or fenced.'],
   Ongoing: ['open', 'The transaction is open, and the producer can still add records.'],
   PrepareCommit: ['committing', 'The commit is decided, and the broker is writing the commit markers.'],
   PrepareAbort: ['aborting', 'The abort is decided, and the broker is writing the abort markers.'],
@@ -140,7 +149,7 @@ export const FENCINGS = {
   TimeoutBump: ['timeout_bump', 'The transaction reached its timeout, and the broker aborted it.'],
   Admin: ['admin', 'An operator aborted the transaction or fenced the producer.'],
   Restore: ['restore', 'The broker started on restored data, which may lack records of this producer. The application must create a new producer.'],
-  StaleEpoch: ['stale_epoch', 'A producer that was already fenced sent another request. The earlier entry for this id says why it was fenced.'],
+  StaleEpoch: ['stale_epoch', 'A producer that was already fenced sent another request.'],
 };
 
 /** A user's name as it was typed, in every form. */

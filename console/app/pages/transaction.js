@@ -8,7 +8,7 @@ import { Confirm } from '../ui/dialog.js';
 import { GroupLink, WholeLink } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { ago, clock, count, counted, countOrUnknown, isLong, iso, lasting, place } from '../words.js';
+import { ago, clock, count, counted, countOrUnknown, isLong, iso, lasting, place, STATES, timeLimit } from '../words.js';
 import { LostCommits } from './lost.js';
 import { Missing } from './missing.js';
 import { ABORTED_BY, Reach, useSearch, Who, zoned } from './past.js';
@@ -39,8 +39,8 @@ function Timeline({ txn }) {
     const [what, more] = MOMENTS[each.kind](each);
     return html`<li class=${each.kind} key=${at}><span class="figure at">+${lasting(each.at_ms)}</span><i></i><span class="what">${what}</span><span>${more}</span></li>`;
   })}
-  ${open && html`<li class="now" key="now"><span class="figure at">+${lasting(txn.age_ms)}</span><i></i><span class="what">now</span><span>still open, with no activity for ${lasting((txn.age_ms ?? 0) - (moments.at(-1)?.at_ms ?? 0))}</span></li>
-    <li class="later" key="end"><span class="figure at">+${lasting(txn.timeout_ms)}</span><i></i><span class="what">timeout</span><span>in ${lasting(txn.time_left_ms)} the broker will abort the transaction and fence its producer</span></li>`}</ol>`;
+  ${open && html`<li class="now" key="now"><span class="figure at">+${lasting(txn.age_ms)}</span><i></i><span class="what">now</span><span>still open${!txn.began_before_startup && `, with no activity for ${lasting((txn.age_ms ?? 0) - (moments.at(-1)?.at_ms ?? 0))}`}</span></li>
+    <li class="later" key="end"><span class="figure at">+${lasting(timeLimit(txn))}</span><i></i><span class="what">timeout</span><span>in ${lasting(txn.time_left_ms)} the broker will abort the transaction and fence its producer</span></li>`}</ol>`;
 }
 
 const total = (/** @type {T.Phases} */ phases) => PHASES.reduce((sum, [name]) => sum + phases[name], 0);
@@ -107,7 +107,7 @@ export function Transaction({ id }) {
     <${Failed} ...${{ problem, since_ms, again }} />${!txn && !problem && html`<${Waiting} />`}
     ${txn && html`${holds.length > 0 && html`<${Notice} kind="open"><p><strong>This transaction holds readers back</strong> in ${holds.map((each, at) => html`${at ? ' and ' : ''}<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}> (${counted(each.held_records, 'offset waits', 'offsets wait')})`)}.</p></${Notice}>`}
       <${LostCommits} id=${id} />
-      <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />${txn.began_before_startup && html`<p class="scan">The timeline lacks the records from before the broker started.</p>`}${wrote && html`<p class="scan"><${WholeLink} ...${wrote} offset=${wrote.last_offset}>Everything that this transaction read and wrote</${WholeLink}></p>`}` : html`<p class="dim">${txn.state === 'Empty' ? 'The producer has not begun a transaction since it started.' : `${txn.state.startsWith('Complete') ? 'The transaction is complete, and readers see the outcome. ' : ''}There is no timeline, because the broker keeps only the newest 10,000 transactions since it started.`}</p>`}</section>
+      <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />${txn.began_before_startup && html`<p class="scan">The timeline lacks the records from before the broker started.</p>`}${wrote && html`<p class="scan"><${WholeLink} ...${wrote} offset=${wrote.last_offset}>Everything that this transaction read and wrote</${WholeLink}></p>`}` : html`<p class="dim">${txn.state === 'Empty' ? STATES.Empty[1] : `${txn.state.startsWith('Complete') ? 'The transaction is complete, and readers see the outcome. ' : ''}There is no timeline, because the broker keeps only the newest 10,000 transactions since it started.`}</p>`}</section>
         <section><h2 class="section">Owner</h2><${Facts} items=${[
           ['Open for', html`<${Age} ...${txn} />`], ['Producer', html`<span class="figure">${txn.producer_id}</span>`, `epoch ${txn.producer_epoch}`],
           txn.client && ['Client', html`<${Raw} text=${txn.client.client_id ?? 'no name'} cut=${60} />`, html`<span class="figure">${txn.client.address}</span>`],

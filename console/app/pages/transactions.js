@@ -49,7 +49,7 @@ function Blocked({ items }) {
 const IDS = [
   { head: 'Transactional id', wide: true, by: (each) => each.transactional_id, cell: (each) => html`<${To} id=${each.transactional_id} />` },
   { head: 'State', by: (each) => each.state, cell: (each) => html`<${State} state=${each.state} />` },
-  { head: 'Open for', by: (each) => each.age_ms ?? -1, cell: (each) => (each.age_ms === null ? html`<span class="dim">${each.started_unix_ms ? `${each.state.startsWith('Prepare') ? 'began' : 'last began'} ${ago(now() - each.started_unix_ms)}` : each.taken_over ? `taken over ${ago(now() - each.taken_over.at_unix_ms)}` : 'none since its start'}</span>` : html`<${Age} ...${each} />`) },
+  { head: 'Open for', by: (each) => each.age_ms ?? -1, cell: (each) => (each.age_ms === null ? html`<span class="dim">${each.started_unix_ms ? `${each.state.startsWith('Prepare') ? 'began' : 'last began'} ${ago(now() - each.started_unix_ms)}` : each.taken_over ? `taken over ${ago(now() - each.taken_over.at_unix_ms)}` : 'none in this epoch'}</span>` : html`<${Age} ...${each} />`) },
   { head: 'Partitions', number: true, rank: 2, cell: (each) => each.partitions.length || '' },
   { head: 'Producer', rank: 3, number: true, cell: (each) => html`<span title="producer id / epoch">${each.producer_id}/${each.producer_epoch}</span>` },
   { head: 'Client', rank: 2, cell: (each) => each.client && html`<span class="figure">${each.client.address}</span>` },
@@ -81,7 +81,7 @@ const FENCED = [
 const FENCED_HERE = FENCED.filter((each) => each.head !== 'Transactional id');
 
 /** @param {{ items: T.Fencing[], total?: number, since_unix_ms?: number, own?: boolean }} props `own`: all are of one id */
-export const Fencings = ({ items, total = 0, since_unix_ms: since, own }) => (items.length === 0 ? html`<p class="dim">No producer was fenced ${since ? `in the last ${lasting(now() - since)}` : 'since the broker started'}.</p>` : html`<${Table} caption="Fencings" columns=${own ? FENCED_HERE : FENCED} items=${items} keyOf=${(/** @type {T.Fencing} */ each, /** @type {number} */ at) => `${Math.max(total, items.length) - at} ${each.at_unix_ms}`} />
+export const Fencings = ({ items, total = 0, since_unix_ms: since, own }) => (items.length === 0 ? html`<p class="dim">No producer was fenced ${since ? `in the last ${lasting(now() - since)}` : 'since the broker started'}.</p>` : html`<${Table} stack caption="Fencings" columns=${own ? FENCED_HERE : FENCED} items=${items} keyOf=${(/** @type {T.Fencing} */ each, /** @type {number} */ at) => `${Math.max(total, items.length) - at} ${each.at_unix_ms}`} />
   ${total > items.length && html`<p class="scan">Showing the newest ${count(items.length)} of ${count(total)} entries.</p>`}`);
 
 /** @param {{ query: T.Given }} props */

@@ -1,7 +1,7 @@
 // The small parts that pages are made of.
 import { html } from '../html.js';
 import { adjust } from '../router.js';
-import { count, counted, countOrUnknown, lasting, STATES } from '../words.js';
+import { count, counted, countOrUnknown, lasting, STATES, timeLimit } from '../words.js';
 
 /** @import * as T from '../types.js' */
 
@@ -27,13 +27,14 @@ export const State = ({ state }) => {
 /** @param {{ share: number, late: boolean, label: string }} props */
 export const Meter = ({ share, late, label }) => html`<span class=${late ? 'meter late' : 'meter'} role="meter" aria-label=${label} aria-valuemin="0" aria-valuemax="100" aria-valuenow=${Math.round(share * 100)}><i style=${{ width: `${share * 100}%` }}></i></span>`;
 
-/** How old a transaction is against its timeout. @param {{ age_ms?: number | null, timeout_ms?: number | null }} props */
-export function Age({ age_ms, timeout_ms }) {
+/** How old a transaction is against its timeout. @param {{ age_ms?: number | null, timeout_ms?: number | null, time_left_ms?: number | null }} props */
+export function Age({ age_ms, timeout_ms, time_left_ms }) {
   if (age_ms === null || age_ms === undefined) return html`<span class="dim">nothing open</span>`;
   if (!timeout_ms) return html`<span class="age"><span class="figure bad-text">${lasting(age_ms)}</span><span class="dim">no timeout</span></span>`;
-  const share = Math.min(1, age_ms / timeout_ms);
+  const limit_ms = timeLimit({ age_ms, timeout_ms, time_left_ms });
+  const share = Math.min(1, age_ms / limit_ms);
   return html`<span class="age"><span class="figure">${lasting(age_ms)}</span>
-    <${Meter} share=${share} late=${share > 0.5} label="Elapsed part of the timeout" /><span class="dim">of ${lasting(timeout_ms)}</span></span>`;
+    <${Meter} share=${share} late=${share > 0.5} label="Elapsed part of the timeout" /><span class="dim">of ${lasting(limit_ms)}</span></span>`;
 }
 
 /** @param {{ items: (false | null | undefined | T.Content[])[] }} props `items`: name, value, and what explains it */

@@ -107,3 +107,25 @@ scene('"Earlier ones" finds a takeover however many transactions have followed',
   await tab.says('tbody tr', /usurped: second \S+ took over from first/);
   assert.ok(await tab.page.getByRole('radio', { name: 'Takeovers' }).isChecked());
 });
+
+scene('a fenced id is not said to have had no transaction, and a stale request names its client', async (tab) => {
+  const producer = await clients.begin('retired', 'ledger', ['x']);
+  await producer.commit();
+  await broker.change('POST', 'transactions/retired/fence');
+  await tab.open('transactions/retired');
+  await tab.says('main', 'No transaction has begun since the id was last initialized or fenced.');
+  await assert.rejects(producer.send('ledger', ['y']));
+  await tab.page.setViewportSize({ width: 720, height: 900 });
+  await tab.says('tbody tr', /stale_epoch .* sent another request\. .*retired-app 127\.0\.0\.1/);
+});
+
+// A transaction that has outlived its timeout through a restart would take as long to make, so its age is altered.
+scene('a transaction from before a restart is shown against the time that it has left (age altered)', async (tab) => {
+  await clients.begin('survivor', 'ledger', ['x']);
+  const txn = await broker.get('transactions/survivor');
+  await tab.page.route('**/v1/transactions/survivor', (route) => route.fulfill({ json: { ...txn, age_ms: 74_000, timeout_ms: 60_000, time_left_ms: 46_000 } }));
+  await tab.open('transactions/survivor');
+  await tab.says('.facts .age', /1 min 14 s\s*of 2 min/);
+  await tab.says('.timeline .later', '+2 min');
+  await tab.page.unrouteAll({ behavior: 'wait' });
+});
