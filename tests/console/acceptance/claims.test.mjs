@@ -129,3 +129,12 @@ scene('a transaction from before a restart is shown against the time that it has
   await tab.says('.timeline .later', '+2 min');
   await tab.page.unrouteAll({ behavior: 'wait' });
 });
+
+scene('a disabled button looks disabled', async (tab) => {
+  await clients.send('plain', ['x']);
+  await clients.commit('looks', 'plain', 0);
+  await tab.open('groups/looks');
+  await tab.click('Reset offsets…');
+  await tab.choose('Offset');
+  assert.equal(await tab.page.locator('dialog button.main:disabled').evaluate((button) => getComputedStyle(button).backgroundColor), 'rgba(0, 0, 0, 0)');
+});
