@@ -1,12 +1,13 @@
 // A record's whole way: where it came from, and what each service made of it.
-import { now, useLongAsk } from '../api.js';
+import { useLongAsk } from '../api.js';
 import { html } from '../html.js';
 import { Link } from '../router.js';
 import { Failed, Notice, Searching } from '../ui/bits.js';
 import { GroupLink } from '../ui/names.js';
 import { Raw } from '../ui/text.js';
-import { clock, counted, place, sentence } from '../words.js';
+import { counted, place, sentence } from '../words.js';
 import { ruleOf } from './audit.js';
+import { zoned } from './past.js';
 
 /** @import * as T from '../types.js' */
 
@@ -18,7 +19,7 @@ const said = (text) => sentence(text.charAt(0).toUpperCase() + text.slice(1));
 
 /** @param {{ hop: T.Hop }} props */
 const Hop = ({ hop: { group, outcome, transaction, transactional_id: id, at_unix_ms: at, why, records, more } }) => html`<li class="hop ${KINDS[outcome]}">
-  <p>${group !== null && html`<${GroupLink} id=${group} />: `}<b>${outcome.replace('_', ' ')}</b>${transaction !== null && html` in <${Link} to=${['transactions']} query=${{ number: transaction }}>transaction ${transaction}</${Link}>`}${id !== null && html` of <${Raw} text=${id} cut=${60} />`}${at !== null && html` <span class="dim figure">${clock(at, now())}</span>`}</p>
+  <p>${group !== null && html`<${GroupLink} id=${group} />: `}<b>${outcome.replace('_', ' ')}</b>${transaction !== null && html` in <${Link} to=${['transactions']} query=${{ number: transaction }}>transaction ${transaction}</${Link}>`}${id !== null && html` of <${Raw} text=${id} cut=${60} />`}${at !== null && html` <span class="dim figure">${zoned(at)}</span>`}</p>
   <small><${Raw} text=${said(why)} />${more > 0 && ` ${counted(more, 'more record is', 'more records are')} not followed.`}</small>
   ${records.length > 0 && html`<ul>${records.map((stop) => html`<li><${Stop} stop=${stop} /></li>`)}</ul>`}</li>`;
 
@@ -26,7 +27,7 @@ const Hop = ({ hop: { group, outcome, transaction, transactional_id: id, at_unix
 function Stop({ stop, isAsked }) {
   const { topic, partition, offset, key, timestamp_unix_ms: at, hops, end } = stop;
   return html`<div class=${isAsked ? 'stop asked' : 'stop'}><${Link} class="strong" to=${['topics', topic]} query=${{ partition, from: `offset:${offset}`, record: `${partition}.${offset}` }}>${place(stop)}, offset ${offset}</${Link}>
-      ${key !== null && html`<span class="mono"><${Raw} text=${key} /></span>`}${at !== null && html`<span class="dim figure">${clock(at, now())}</span>`}</div>
+      ${key !== null && html`<span class="mono"><${Raw} text=${key} /></span>`}${at !== null && html`<span class="dim figure">${zoned(at)}</span>`}</div>
     <ul>${hops.map((hop) => html`<${Hop} hop=${hop} />`)}${end !== null && html`<li class="hop end dim">${said(end)}</li>`}</ul>`;
 }
 

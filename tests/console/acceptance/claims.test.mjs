@@ -138,3 +138,9 @@ scene('a disabled button looks disabled', async (tab) => {
   await tab.choose('Offset');
   assert.equal(await tab.page.locator('dialog button.main:disabled').evaluate((button) => getComputedStyle(button).backgroundColor), 'rgba(0, 0, 0, 0)');
 });
+
+scene('the times of a trace have their zone', async (tab) => {
+  await clients.send('traced', ['x']);
+  await tab.open('trace/traced:0:0');
+  await tab.says('.stop .figure', /UTC\+[12]$/);
+});
