@@ -38,7 +38,7 @@ export type Topic = Guarded & {
   held: { partitions: number, records: number, held_ms: number } | null, may_purge: boolean, compaction: Compaction | null, settings: Setting[],
   aborted_readers?: AbortedReader[],
 };
-export type AbortedReader = Client & { records: number, last_unix_ms: number };
+export type AbortedReader = { client_id: string | null, address: string | null, records: number, last_unix_ms: number };
 
 /** The ends of a partition's log. */
 export type Bounds = { partition: number, log_start: number, last_stable_offset: number, high_watermark: number, unused_offsets?: number };

@@ -4,7 +4,7 @@ import { html } from '../html.js';
 import { focusOn, useKeys } from '../keys.js';
 import { may } from '../rights.js';
 import { adjust, Link } from '../router.js';
-import { Empty, Failed, Filter, Shortened, Waiting } from '../ui/bits.js';
+import { Empty, Failed, Filter, Notice, Shortened, Waiting } from '../ui/bits.js';
 import { Table } from '../ui/table.js';
 import { Raw } from '../ui/text.js';
 import { count } from '../words.js';
@@ -39,9 +39,10 @@ export function Clients({ query: { filter = '', topic } }) {
   return html`<header class="head"><h1>Clients</h1>${answer && html`<p class="dim">${count(answer.total)}${topic && html` of <${Raw} text=${topic} cut=${120} />`}</p>`}<span class="push"></span>
       ${topic && html`<button type="button" onClick=${() => adjust({ topic: undefined })}>Show all clients</button>`}<${Filter} what="clients" value=${filter} /></header>
     <${Failed} ...${{ problem, since_ms, again }} />${!answer && !problem && html`<${Waiting} />`}
+    ${answer?.is_complete === false && html`<${Notice} kind="open"><p><strong>Some clients or some of their topics may be missing.</strong> There are more than a broker keeps, or a follower has not reported to the leader yet.</p></${Notice}>`}
     ${answer && (items.length === 0 ? html`<${Empty} title=${answer.total > 0 ? 'No client matches the filter' : 'No clients'}><p>A client appears with its first request.</p></${Empty}>`
       : html`<div class="clients"><${Table} stack caption="Clients" columns=${COLUMNS} items=${items} keyOf=${(/** @type {T.Connected} */ client) => JSON.stringify([client.client_id, client.user, client.host, softwareOf(client)])} /></div>
-        <p class="scan">“Wrote” and “Read” cover the last ten minutes.${!answer.is_complete && ' There are more clients than the broker lists.'}</p>`)}
+        <p class="scan">“Wrote” and “Read” cover the last ten minutes.</p>`)}
     <${Shortened} page=${answer} />`;
 }
 

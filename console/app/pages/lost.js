@@ -20,10 +20,10 @@ const COLUMNS = [
 
 /** Shows nothing while no commit is lost. @param {{ id?: string }} props `id`: only those of this transactional id */
 export function LostCommits({ id }) {
-  const { answer } = useAsk('/v1/lost-commits', {}, { every_ms: 5000 });
+  const { answer } = useAsk('/v1/lost-commits', { transactional_id: id }, { every_ms: 5000 });
   const [replayed, replay] = useState(/** @type {T.LostCommit | null} */ (null));
   const [dismissed, dismiss] = useState(/** @type {T.LostCommit | null} */ (null));
-  const items = answer?.items.filter((each) => id === undefined || each.transactional_id === id) ?? [];
+  const items = answer?.items ?? [];
   /** @type {T.Column<T.LostCommit>[]} */
   const columns = [...COLUMNS, { head: 'Actions', act: true, cell: (each) => html`<button type="button" class="quiet" onClick=${() => replay(each)}>Replay…</button> <button type="button" class="quiet" onClick=${() => dismiss(each)}>Dismiss…</button>` }];
   return html`${items.length > 0 && html`<h2 class="section">Lost commits</h2>

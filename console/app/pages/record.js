@@ -65,7 +65,7 @@ function Readers({ topic, item }) {
   const { answer } = useAsk(`/v1/topics/${encodeURIComponent(topic.name)}/readers`, { partition: item.partition }, { every_ms: 2000 });
   if (!answer?.items.length) return null;
   return html`<section><header><h3>Groups</h3></header><${Facts} items=${answer.items.map(({ group_id: id, committed_offset: next }) => [
-    html`<${GroupLink} id=${id} />`, next !== null && next > item.offset ? 'has read past this record' : html`<strong>not read yet</strong>`,
+    html`<${GroupLink} id=${id} />`, next !== null && next > item.offset ? 'has read past this record' : html`<strong>has not passed it yet</strong>`,
     next === null ? 'the group has no committed offset in this partition' : next > item.offset ? null : `${counted(item.offset - next, 'offset')} before this record`,
   ])} /></section>`;
 }

@@ -21,6 +21,8 @@ import { Settings } from './settings.js';
 
 /** How many blocked partitions are described individually. */
 const MOST_HELD = 3;
+/** The broker lists no more consumers of aborted records. */
+const MOST_ABORTED_READERS = 10;
 const TABS = [['', 'Records'], ['partitions', 'Partitions'], ['groups', 'Groups'], ['settings', 'Settings']];
 
 /** @param {{ name: string, tab?: string, query: T.Given }} props */
@@ -64,7 +66,8 @@ function Held({ name }) {
 
 /** Names the consumers that were sent aborted records. @param {{ name: string, readers: T.AbortedReader[] }} props */
 const AbortedReaders = ({ name, readers }) => html`<div class="notice open"><div>
-  ${readers.map((each) => html`<p key=${each.client_id}>Client <${Raw} text=${each.client_id ?? ''} cut=${60} /> at <span class="figure">${each.address}</span> has read ${counted(each.records, 'aborted record')}, the last ${ago(now() - each.last_unix_ms)}.</p>`)}
+  ${readers.map((each) => html`<p>${each.address === null ? 'A consumer that you may not see' : html`Client <${Raw} text=${each.client_id ?? ''} cut=${60} /> at <span class="figure">${each.address}</span>`} has read ${counted(each.records, 'aborted record')}, the last ${ago(now() - each.last_unix_ms)}.</p>`)}
+  ${readers.length >= MOST_ABORTED_READERS && html`<p>These are only the latest ${MOST_ABORTED_READERS}.</p>`}
   <p>Set <code>isolation.level=read_committed</code> in the consumer, or in <${Link} to=${['topics', name, 'settings']}>this topic's settings</${Link}> for all consumers.</p></div></div>`;
 
 /** @param {{ topic: T.Topic }} props */
@@ -94,7 +97,7 @@ function Readers({ topic }) {
   const broker = useAsk('/v1/broker').answer;
   if (!answer) return problem ? html`<${Failed} problem=${problem} again=${again} />` : html`<${Waiting} />`;
   const groups = answer.items.filter((group) => group.topics.includes(topic.name));
-  if (groups.length === 0) return html`<${Empty} title="No group${thatYouMaySee(broker)} reads this topic"><p>A group appears here when it has committed an offset. A consumer that never commits cannot be seen.</p></${Empty}>`;
+  if (groups.length === 0 && answer.total === answer.items.length) return html`<${Empty} title="No group${thatYouMaySee(broker)} reads this topic"><p>A group appears here when it has committed an offset. A consumer that never commits cannot be seen.</p></${Empty}>`;
   /** @type {T.Column<T.Group>[]} */
   const columns = [
     { head: 'Group', wide: true, cell: (group) => html`<${GroupLink} data-row id=${group.group_id} />` },

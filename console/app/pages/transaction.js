@@ -16,6 +16,8 @@ import { Fencings } from './transactions.js';
 
 /** @import * as T from '../types.js' */
 
+/** The broker gives a timeline no more partitions. */
+const TIMELINE_PARTS = 64;
 const CAUSES = { Client: 'its producer', Timeout: 'the timeout', Admin: 'an operator', NewOwner: 'a new producer with this id' };
 const where = (/** @type {T.Place & { first_offset?: number }} */ each) => html`<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition, from: each.first_offset === undefined ? undefined : `offset:${each.first_offset}` }}>${place(each)}</${Link}>`;
 /** The title and details of each timeline event. @type {Record<T.Moment['kind'], (each: T.Moment) => [string, T.Content]>} */
@@ -107,7 +109,7 @@ export function Transaction({ id }) {
     <${Failed} ...${{ problem, since_ms, again }} />${!txn && !problem && html`<${Waiting} />`}
     ${txn && html`${holds.length > 0 && html`<${Notice} kind="open"><p><strong>This transaction holds readers back</strong> in ${holds.map((each, at) => html`${at ? ' and ' : ''}<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}> (${counted(each.held_records, 'offset waits', 'offsets wait')})`)}.</p></${Notice}>`}
       <${LostCommits} id=${id} />
-      <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />${txn.began_before_startup && html`<p class="scan">The timeline lacks the records from before the broker started.</p>`}${wrote && html`<p class="scan"><${WholeLink} ...${wrote} offset=${wrote.last_offset}>Everything that this transaction read and wrote</${WholeLink}></p>`}` : html`<p class="dim">${txn.state === 'Empty' ? STATES.Empty[1] : `${txn.state.startsWith('Complete') ? 'The transaction is complete, and readers see the outcome. ' : ''}There is no timeline, because the broker keeps only the newest 10,000 transactions since it started.`}</p>`}</section>
+      <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />${txn.moments.filter((each) => each.kind === 'partition').length >= TIMELINE_PARTS && html`<p class="scan">The timeline has only the first ${TIMELINE_PARTS} partitions.</p>`}${txn.began_before_startup && html`<p class="scan">The timeline lacks the records from before the broker started.</p>`}${wrote && html`<p class="scan"><${WholeLink} ...${wrote} offset=${wrote.last_offset}>Everything that this transaction read and wrote</${WholeLink}></p>`}` : html`<p class="dim">${txn.state === 'Empty' ? STATES.Empty[1] : `${txn.state.startsWith('Complete') ? 'The transaction is complete, and readers see the outcome. ' : ''}There is no timeline, because the broker keeps only the newest 10,000 transactions since it started.`}</p>`}</section>
         <section><h2 class="section">Owner</h2><${Facts} items=${[
           ['Open for', html`<${Age} ...${txn} />`], ['Producer', html`<span class="figure">${txn.producer_id}</span>`, `epoch ${txn.producer_epoch}`],
           txn.client && ['Client', html`<${Raw} text=${txn.client.client_id ?? 'no name'} cut=${60} />`, html`<span class="figure">${txn.client.address}</span>`],

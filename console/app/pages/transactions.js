@@ -107,14 +107,14 @@ function Present({ query }) {
   const worst = blocked.answer?.items.filter((each) => isLong(each.held_ms));
   // The list begins with the longest, so what it leaves out counts only if all that it has do.
   const page = worst && { items: worst, total: worst.length === blocked.answer?.items.length ? blocked.answer.total : worst.length };
-  return html`<header class="head"><h1>Transactions</h1>${worst && pending && html`<p class=${worst.length || pending.length ? 'open-text' : 'dim'}>${worst.length ? `${counted(page?.total ?? 0, 'partition holds', 'partitions hold')} readers back, the longest for ${lasting(worst[0].held_ms)}` : pending.length ? 'Consumers cannot start, because an open transaction has the offsets of their group.' : 'No reader is held back.'}</p>`}</header>
+  return html`<header class="head"><h1>Transactions</h1>${worst && pending && html`<p class=${worst.length || pending.length ? 'open-text' : 'dim'}>${worst.length ? `${counted(page?.total ?? 0, 'partition holds', 'partitions hold')} readers back, the longest for ${lasting(worst[0].held_ms)}` : pending.length ? 'Consumers cannot start, because an open transaction has the offsets of their group.' : `No reader${thatYouMaySee(broker)} is held back.`}</p>`}</header>
     <${Views} /><${Failed} ...${ids} />
     ${worst && worst.length > 0 && html`<${Blocked} items=${worst} /><${Shortened} page=${page} />`}
     ${pending && pending.length > 0 && html`<${Table} stack caption="Groups whose consumers cannot start" columns=${WAITING_GROUPS} items=${pending} keyOf="transactional_id" />`}
     <${LostCommits} />
     <div class="section-head"><h2 class="section">Transactional ids</h2><${Choice} label="Show" name="only" value=${only} options=${[['all', 'All'], ['open', 'Open now']]} onChange=${(/** @type {string} */ next) => adjust({ only: next === 'all' ? undefined : next })} />
         <span class="push"></span><${Filter} what="ids" value=${filter} /></div>
-    ${ids.items.length > 0 ? html`<${Ids} items=${ids.items} />` : ids.answer ? html`<p class="dim">${filter ? 'No transactional id matches the filter.' : 'No transaction is open.'}</p>` : !ids.problem && html`<${Waiting} />`}
+    ${ids.items.length > 0 ? html`<${Ids} items=${ids.items} />` : ids.answer ? html`<p class="dim">${filter ? 'No transactional id matches the filter.' : `No transaction${thatYouMaySee(broker)} is open.`}</p>` : !ids.problem && html`<${Waiting} />`}
     <${Shortened} page=${ids.answer} filtered />
     ${fencings.answer && html`<div class="section-head"><h2 class="section">Fenced producers</h2><${Link} to=${['transactions']} query=${{ view: 'past', kind: 'fencing' }}>Earlier ones</${Link}></div><${Fencings} ...${fencings.answer} />`}`;
 }

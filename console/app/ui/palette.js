@@ -16,9 +16,11 @@ export function Palette({ onClose }) {
   const [all, setAll] = useState(/** @type {Goal[]} */ (PAGES));
   const [text, setText] = useState('');
   const [at, setAt] = useState(0);
+  const [wholeLists, setWholeLists] = useState(0);
   useEffect(() => {
     LISTS.forEach(async ([list, kind, field]) => {
       const answer = await ask(`/v1/${list}`, { limit: MOST_ITEMS }).catch(() => ({ items: [] }));
+      if (answer.total === answer.items.length) setWholeLists((old) => old + 1);
       setAll((old) => [...old, ...answer.items.map((/** @type {Record<string, string>} */ item) => ({ kind, name: item[field], to: [list, item[field]] }))]);
     });
   }, []);
@@ -35,5 +37,5 @@ export function Palette({ onClose }) {
   return html`<${Dialog} title="Go to" className="palette" onClose=${onClose}>
     <input role="combobox" aria-expanded="true" aria-controls="found" aria-activedescendant=${found[at] ? `found-${at}` : undefined} aria-label="Topic, group or transaction" placeholder="Topic, group or transaction. Add a number for an offset." value=${text} onInput=${(/** @type {T.Typed} */ event) => { setText(event.target.value); setAt(0); }} onKeyDown=${press} autofocus />
     <ul id="found" role="listbox" aria-label="Found">${found.map((each, n) => html`<li role="option" id=${`found-${n}`} aria-selected=${n === at} onClick=${() => open(each)}><span><${Raw} text=${each.name} cut=${120} /></span><span class="dim">${offset === null ? each.kind : `from offset ${offset}`}</span></li>`)}</ul>
-    ${found.length === 0 && html`<p class="dim">No topic, group or transactional id matches.</p>`}</${Dialog}>`;
+    ${found.length === 0 && html`<p class="dim">No topic, group or transactional id matches${wholeLists < LISTS.length && ', of those that have been read'}.</p>`}</${Dialog}>`;
 }

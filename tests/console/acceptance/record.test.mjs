@@ -23,7 +23,7 @@ scene('the first sentence says who gets it, and stays true', async (tab) => {
     await tab.open(`topics/payments?record=0.${offset}`);
     await tab.says('.verdict', sentence);
   }
-  await tab.says('.drawer', 'accounting not read yet 9 offsets before this record');
+  await tab.says('.drawer', 'accounting has not passed it yet 9 offsets before this record');
   await hanging.commit();
   await tab.says('.verdict', 'Every consumer gets this record.');
 });
