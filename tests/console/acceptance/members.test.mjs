@@ -1,8 +1,10 @@
-// The Cluster page of three brokers, seen through a follower while the leader changes.
+// The pages of three brokers, seen through a follower while the leader changes.
 import assert from 'node:assert/strict';
+import { textOf } from '../stage/clients.mjs';
 import { inspect } from '../stage/looks.mjs';
 import { Members } from '../stage/members.mjs';
-import { broker, eventually, scene, WITHOUT_OWN_NETWORK } from '../stage/stage.mjs';
+import { failingQueue } from '../stage/queue.mjs';
+import { broker, eventually, scene, times, WITHOUT_OWN_NETWORK } from '../stage/stage.mjs';
 
 /** @import { Tab } from '../stage/stage.mjs' */
 
@@ -67,6 +69,60 @@ scene('the members, through a take-over, a hand-over and an outage of the databa
     await tab.says('p', 'No follower can take over at once');
     await tab.says('p', 'The database has fsync = off');
     await inspect(tab, 'a problem of the database');
+  } finally {
+    await members.stop();
+  }
+}, { skip: WITHOUT_OWN_NETWORK });
+
+scene('a reset, a redrive and the clients are right through a change of the leader', async (tab) => {
+  const members = new Members();
+  try {
+    const [first, , third] = (await members.start()).brokers;
+    const { clients } = third;
+    /** Hands the lead to this node while the page stays open. @param {number} node */
+    const handOver = async (node) => {
+      await eventually(async () => assert.deepEqual((await third.get('broker')).storage.cluster.members.map((/** @type {{ state: string }} */ each) => each.state), ['warm', 'warm', 'warm']));
+      const answer = await fetch(`http://${third.settings['admin.bind']}/v1/cluster/handover?to=${node}`, { method: 'POST', headers: { 'X-Oncelog-Operator': 'test' } });
+      assert.equal(answer.status, 202, await answer.text());
+      await eventually(async () => assert.equal((await third.get('broker')).node_id, node));
+    };
+    tab.expectsRefusals = true;
+    const fail = await failingQueue(third, 'jobs', 2);
+    await fail('counted', 1);
+    await clients.send('orders', times(5, String));
+    await clients.commit('billing', 'orders', 1);
+    await clients.create('quiet');
+    await clients.join('waiting', 'quiet');
+
+    await tab.open('groups/billing', third);
+    await tab.click('Reset offsets…');
+    await tab.choose('Shift by');
+    await tab.page.getByRole('spinbutton').fill('1');
+    await tab.says('dialog', '1 offset will never be read');
+    await handOver(2);
+    await tab.click('Reset 1 offset');
+    await tab.says('dialog', '1 offset reset.');
+    assert.equal(await clients.committed('billing', 'orders'), 2);
+
+    await tab.open('groups/jobs');
+    await tab.click('Send dead letters back…');
+    await tab.says('dialog', 'To jobs: 1 (partition 1 offset 0)');
+    await fail('late', 0);
+    await handOver(1);
+    await tab.click('Send back');
+    await tab.says('dialog', '1 record sent back');
+    assert.deepEqual((await clients.read('jobs')).map((each) => textOf(each.value)).toSorted(), ['counted', 'counted', 'late']);
+    await tab.says('.unsent', 'Up to 1 dead-letter record waits');
+
+    await tab.open('clients?topic=quiet');
+    await tab.says('tbody tr', /^waiting-1 .* quiet$/);
+    await first.stop();
+    await eventually(async () => assert.notEqual((await third.get('broker')).node_id, 1));
+    await tab.refreshed('/v1/clients');
+    await tab.says('tbody tr', /^waiting-1 .* quiet$/);
+    await tab.counts('main .notice', 0);
+    await tab.open('cluster');
+    await settled(tab, [2, 3], 1);
   } finally {
     await members.stop();
   }
