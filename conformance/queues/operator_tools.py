@@ -17,9 +17,10 @@ def oncelog(broker, *words):
     return done.stdout.decode(errors="replace")
 
 
-def console(broker, path):
+def console(broker, path, change=None):
     address = [it for it in broker.leader.settings if it.startswith("console.bind=")][-1].partition("=")[2]
-    response = call("GET", f"http://{address}/v1/{path}")
+    headers = {"Origin": f"http://{address}", "X-Oncelog-Operator": "conformance"}
+    response = call("POST" if change else "GET", f"http://{address}/v1/{path}", change, headers)
     check(response.status == 200, f"{path}: {response}")
     return response.body
 

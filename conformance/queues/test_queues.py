@@ -27,6 +27,14 @@ from queues.serializers import ORDER, avro, check_encoding, json_schema, protobu
 
 KINDS = ["good"] * 6 + ["rejected"] * 3 + ["failing"]
 STATES = 10
+AVRO_COPY = '{"id": 8, "reason": "broken"}\n'
+PROTOBUF_COPY = 'id: 8 reason: "broken"\n'
+JAVA_SERDES = [
+    ("apicurio-avro", "io.apicurio.registry.serde.avro.AvroKafka", AVRO_COPY),
+    ("apicurio-protobuf", "io.apicurio.registry.serde.protobuf.ProtobufKafka", PROTOBUF_COPY),
+    ("confluent-avro", "io.confluent.kafka.serializers.KafkaAvro", AVRO_COPY),
+    ("confluent-protobuf", "io.confluent.kafka.serializers.protobuf.KafkaProtobuf", PROTOBUF_COPY),
+]
 
 
 @pytest.fixture
@@ -163,12 +171,40 @@ def test_lag_agrees_in_kafkas_tool_the_command_the_console_and_the_metrics(start
         member.close()
 
 
-def test_schemas_of_a_registry_decode_and_encode_values(start, toolchains):
+@pytest.fixture
+def registry(start, toolchains):
     """It needs Java 21."""
     apicurio = toolchains.jars("apicurio")
     shell('unpack_once "$1"', apicurio)
     registry = Registry(apicurio, start("registry-storage").address)
     registry.start()
+    return registry
+
+
+def test_java_serializers_are_decoded_and_their_deserializers_read_an_edited_copy(start, toolchains, registry):
+    broker = start("broker", f"console.schema_registry={registry.url}")
+    sources = CONFORMANCE / "queues/serdes"
+    for topic, classes, expected in JAVA_SERDES:
+        maker = topic.partition("-")[0]
+        java = toolchains.java(f"queues/{maker}", sources, f"queues/{maker}-serdes", sources / maker / "pom.xml")
+        command = [*java, "conformance.Serdes", registry.url, topic, classes]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as serdes:
+            broker.create(topic, 1)
+            broker.write(topic, [Record(0, None, bytes.fromhex(serdes.stdout.readline()))])
+
+            def shown(topic=topic):
+                return console(broker, f"topics/{topic}/partitions/0/records/0")["value"]
+
+            until(f"the console has the schema of {topic}", lambda: "not responded yet" not in str(shown()))
+            value = shown()
+            decoded = value["schema"]["decoded"] or pytest.fail(f"{topic}: {value}")
+            same(f"{topic} in the console", {"id": 7, "reason": "late"}, json.loads(decoded["text"]))
+            decoded["text"] = '{"id": 8, "reason": "broken"}'
+            console(broker, f"topics/{topic}/records", {"value": value})
+            same(f"the copy in {topic}", expected, serdes.communicate(broker.read(topic)[1].value.hex(), WAIT_S)[0])
+
+
+def test_schemas_of_a_registry_decode_and_encode_values(start, registry):
     broker = start("broker", f"console.schema_registry={registry.url}")
     # The registry sometimes loses a response with the status 404. The client asks again only if it has a timeout.
     client = SchemaRegistryClient({"url": registry.url, "timeout": 20})

@@ -15,10 +15,10 @@ class Response(NamedTuple):
     body: Any
 
 
-def call(method: str, url: str, body: object = None) -> Response:
+def call(method: str, url: str, body: object = None, headers: dict[str, str] | None = None) -> Response:
     """The status is 0 if no server answers. A body that is not JSON is returned as text."""
     data = None if body is None else json.dumps(body).encode()
-    request = urllib.request.Request(url, data, {"Content-Type": "application/json"}, method=method)
+    request = urllib.request.Request(url, data, {"Content-Type": "application/json", **(headers or {})}, method=method)
     try:
         with _DIRECT.open(request, timeout=WAIT_S) as response:
             status, text = response.status, response.read().decode()

@@ -25,14 +25,14 @@ class Toolchains:
     def go(self, name: str, module: Path, versions: str = "go.mod") -> list[str]:
         return shell('GOFLAGS+=" -modfile=$3" go_program "$1" "$2"; echo "$2"', module, CACHE / name, versions)
 
-    def java(self, name: str, sources: Path, client: str) -> list[str]:
+    def java(self, name: str, sources: Path, client: str, pom: Path | None = None) -> list[str]:
         """The caller adds the main class."""
         script = 'compile "$1" "$2" "$3"; printf "%s\\n" "${java[@]}" -cp "$1:$2/*"'
-        return shell(script, CACHE / name, self.jars(client), sources)
+        return shell(script, CACHE / name, self.jars(client, pom), sources)
 
-    def jars(self, client: str) -> Path:
-        """Returns the folder with the jars of that client of the suite `clients`, which it shares."""
-        shell('jars "$1" "$2"', CACHE / client / "lib", CONFORMANCE / "clients" / client / "pom.xml")
+    def jars(self, client: str, pom: Path | None = None) -> Path:
+        """Returns a folder of jars. Without a `pom` of its own, it shares that client's of the suite `clients`."""
+        shell('jars "$1" "$2"', CACHE / client / "lib", pom or CONFORMANCE / "clients" / client / "pom.xml")
         return CACHE / client / "lib"
 
     def node(self, script: Path, client: str, package: Path | None = None) -> list[str]:
