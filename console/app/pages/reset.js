@@ -61,8 +61,9 @@ export function Reset({ group, onClose }) {
   const [value, setValue] = useState('');
   // After a lost response, only the group's offsets tell whether the reset was applied.
   const [tried, setTried] = useState(/** @type {{ plan: T.Moved[], isConfirmed: boolean } | null} */ (null));
-  const isThere = (/** @type {T.Moved} */ moved) => group.offsets.some((each) => place(each) === place(moved) && each.committed_offset === moved.offset);
-  const done = tried && (tried.isConfirmed || tried.plan.every(isThere)) ? tried.plan.length : null;
+  const current = (/** @type {T.Moved} */ moved) => group.offsets.find((each) => place(each) === place(moved))?.committed_offset ?? null;
+  const isApplied = (/** @type {T.Moved[]} */ all) => all.some((each) => each.offset !== each.before) && all.every((each) => current(each) === each.offset);
+  const done = tried && (tried.isConfirmed || isApplied(tried.plan)) ? tried.plan.length : null;
   const [failures, fail] = useState(0);
   const path = `/v1/groups/${encodeURIComponent(group.group_id)}/reset`;
   const ofTopic = own.length > 0 ? group.offsets.filter((each) => !topic || each.topic === topic).map((each) => ({ topic: each.topic, partition: each.partition, isKnown: each.high_watermark !== null }))
@@ -83,7 +84,8 @@ export function Reset({ group, onClose }) {
     event.preventDefault();
     const items = plan.map((each) => ({ topic: each.topic, partition: each.partition, offset: each.offset, expected: each.before, max_again: each.again }));
     const refuse = (/** @type {T.Problem} */ refusal) => {
-      if (passing(refusal)) setTried({ plan, isConfirmed: false }); else if (tried?.plan !== plan) fail(failures + 1);
+      const mayBeApplied = tried?.plan === plan && plan.every((each) => current(each) === each.before);
+      if (passing(refusal)) setTried({ plan, isConfirmed: false }); else if (!mayBeApplied) fail(failures + 1);
       throw refusal;
     };
     await attempt(() => change('POST', path, { dry_run: false, items }).then(() => setTried({ plan, isConfirmed: true }), refuse));

@@ -156,3 +156,15 @@ scene('a quota reads its user as the other forms do, and its rate as the command
   }
   await tab.says('tbody tr', 'shop any 1 MiB/s 2 MiB/s');
 });
+
+scene('a reset that never arrived is not shown as applied, although it moves no offset', async (tab) => {
+  tab.expectsRefusals = true;
+  await clients.send('notes', ['one']);
+  await clients.commit('filers', 'notes', 0);
+  await tab.open('groups/filers');
+  await tab.click('Reset offsets…');
+  await tab.counts('dialog tbody tr', 1);
+  await tab.page.route('**/reset', (route) => route.abort(), { times: 1 });
+  await tab.click('Reset 1 offset');
+  await tab.says('dialog [role=alert]', 'The broker does not respond.');
+});
