@@ -118,7 +118,7 @@ export function timeLimit({ age_ms: age, timeout_ms: timeout, time_left_ms: rest
 /** Every healthy transaction holds readers back for a moment, which is not worth a word. */
 export const isLong = (/** @type {number | undefined} */ held_ms) => (held_ms ?? 0) >= 1000;
 
-/** A group commits every five seconds by default, so a record that is twice as old has waited. @param {import('./types.js').Lag} lag */
+/** Whether it is no longer known that a group keeps up. Most commit every five seconds, but some rightly take longer. @param {import('./types.js').Lag} lag */
 export const isLate = (lag) => (lag.lag_age_ms ?? 0) >= 10_000;
 
 /** @type {Record<string, [short: string, long: string]>} */

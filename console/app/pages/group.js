@@ -83,7 +83,7 @@ function Why({ group }) {
   if (group.diagnosis === 'idle' && own > 0) return html`<${Notice}><p><strong>The batch job is not running.</strong> ${counted(own, 'offset waits', 'offsets wait')} for its next run.</p></${Notice}>`;
   const unknown = group.offsets.filter((each) => left(each) === null && each.high_watermark !== 0).length;
   if (unknown > 0) return html`<${Notice}><p><strong>The lag is unknown in ${counted(unknown, 'partition')}.</strong> The group has not committed an offset there yet, or the partition cannot be read.${own > 0 && ` In the other partitions, the lag is ${counted(own, 'offset')}.`}</p></${Notice}>`;
-  if (isLate(group)) return html`<${Notice} kind="open"><p><strong>The group is ${lasting(group.lag_age_ms)} behind.</strong> That is the age of the oldest record that it has not finished. Its lag is ${counted(own, 'offset')}.</p></${Notice}>`;
+  if (isLate(group)) return html`<${Notice}><p><strong>The oldest record that the group has not ${group.share ? 'finished' : 'committed'} is ${lasting(group.lag_age_ms)} old.</strong> Its lag is ${counted(own, 'offset')}. If this age keeps growing, the group is stuck or too slow.</p></${Notice}>`;
   return html`<${Notice} kind=${group.share?.dead_letters?.problem ? '' : 'good'}><p><strong>The group keeps up.</strong> ${own === 0 ? 'It has read every available record.' : `Its lag is ${counted(own, 'offset')}.`}</p></${Notice}>`;
 }
 

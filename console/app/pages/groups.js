@@ -20,7 +20,7 @@ const VERDICTS = {
   restarting: ['keeps restarting', 'bad-text'], ahead: ['offset beyond the end', 'bad-text'], expiring: ['unread records expire soon', 'bad-text'],
 };
 
-const verdict = (/** @type {T.Group} */ group) => (group.diagnosis === 'well' && isLate(group) ? ['is behind', 'open-text'] : VERDICTS[group.diagnosis]);
+const verdict = (/** @type {T.Group} */ group) => (group.diagnosis === 'well' && isLate(group) ? ['has a lag', ''] : VERDICTS[group.diagnosis]);
 
 /** @type {T.Column<T.Group>[]} */
 const COLUMNS = [

@@ -21,9 +21,9 @@ scene('a group whose record has waited does not keep up, and both pages have its
   await clients.send('hard', [{ value: 'poison', timestamp: Date.now() - 10_000 }]);
   await clients.work('stuck', 'hard', 'worker');
   await tab.open('groups?filter=stuck');
-  await tab.says('tbody tr', /^stuck share is behind 1 1 1 [\d.]+ s hard$/);
+  await tab.says('tbody tr', /^stuck share has a lag 1 1 1 [\d.]+ s hard$/);
   await tab.open('groups/stuck');
-  await tab.says('.notice', /The group is [\d.]+ s behind/);
+  await tab.says('.notice', /has not finished is [\d.]+ s old/);
   await clients.stopWorkers();
 });
 

@@ -11,7 +11,7 @@ const rows = (/** @type {string} */ caption) => `table:has(caption:text("${capti
 scene('a share group shows what is available, in flight and given up, and its dead letters go back once', async (tab) => {
   await queue(broker);
   await tab.open('groups?filter=workers');
-  await tab.says('tbody tr', /^workers share (keeps up|is behind) 2 2 2 [\d.]+ m?s jobs$/);
+  await tab.says('tbody tr', /^workers share (keeps up|has a lag) 2 2 2 [\d.]+ m?s jobs$/);
   await tab.open('groups/workers');
   await tab.says('.facts-line', 'Share group, running, 2 members');
   await tab.says(rows('Offsets'), /^jobs-0 0 1 1 2 2 2 [\d.]+ m?s$/);
