@@ -192,7 +192,8 @@ impl SchemaDecoder {
         Some(self.decode_body(part, schema_id, body))
     }
 
-    fn decode(&mut self, topic: &str, part: RecordPart, bytes: &[u8]) -> Option<SchemaFramed> {
+    /// It blocks, so it must not run on a thread of the runtime.
+    pub fn decode(&mut self, topic: &str, part: RecordPart, bytes: &[u8]) -> Option<SchemaFramed> {
         let (schema_id, body) = unframe(bytes)?;
         if let Some((_, runtime)) = self.registry.as_ref().filter(|_| self.lacks(topic, part, schema_id)) {
             runtime.clone().block_on(self.load(topic, part, schema_id));

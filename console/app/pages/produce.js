@@ -42,6 +42,13 @@ function Destination({ path, draft, copy }) {
   return html`<p class="dim destination">${answer ? html`This key goes to <strong>partition ${answer.partition}</strong>, as with ${own}. Records that ${other} wrote with it may be in another.` : record?.key === null ? 'A record without a key goes to any partition.' : '…'}</p>`;
 }
 
+/** Bytes that are not decoded cannot be encoded again. @param {{ draft: Draft, copy: T.Entry }} props */
+function KeptId({ draft, copy }) {
+  const original = draftOf(copy);
+  const schema = (original.format !== 'schema' && copy.value?.schema) || (original.keyFormat !== 'schema' && copy.key?.schema);
+  return draft.topic && schema && html`<p class="open-text">The original is not decoded, so the copy keeps the schema id ${schema.id}. If ${draft.topic} is in another context of the registry, that id means another schema there.</p>`;
+}
+
 /** A key that is held down sends one record. @param {KeyboardEvent} event @param {(event: Event) => void} send @param {() => void} close */
 function press(event, send, close) {
   if (event.key === 'Escape') { event.preventDefault(); close(); }
@@ -103,6 +110,7 @@ export function Produce({ topic, copy, onSent, onClose }) {
     ${target.partitions > 1 && (draft.partition === 'librdkafka' || (draft.partition === '' && kept === null)) && html`<${Destination} path=${path} draft=${draft} copy=${copy} />`}
     ${draft.format === 'schema' && html`<div class="bar"><label class="pair"><span>Subject of the value</span><input value=${draft.subject} placeholder=${subject || `schema ${copy?.value?.schema?.id}, as the original`} onInput=${edit('subject')} spellcheck="false" /></label>
       <label class="pair"><span>Subject of the key</span><input value=${draft.keySubject} placeholder=${draft.keyFormat === 'schema' ? 'as the original' : 'none'} onInput=${edit('keySubject')} spellcheck="false" /></label></div>`}
+    ${copy && html`<${KeptId} draft=${draft} copy=${copy} />`}
     ${copy?.value?.schema?.decoded && ['text', 'json'].includes(draft.format) && html`<p class="open-text">The original has a schema, and this copy is sent without one. Choose Schema to encode it.</p>`}
     <footer><${Choice} label="Transaction" name="transaction" value=${draft.transaction} options=${TRANSACTIONS} onChange=${put('transaction')} />
       <p class="dim means">${MEANS[draft.transaction]}</p><button class="main" title="Ctrl Enter" aria-busy=${String(busy)}>${busy ? 'Sending…' : 'Send'}</button></footer>

@@ -19,7 +19,7 @@ use oncelog_engine::access::{Operation, Principal, ResourceType};
 use oncelog_engine::coordinator::describe::{KafkaTxnState, TxnDescription, TxnPrecondition};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Outcome, TopicId, TransactionalId};
-use oncelog_payload::RecordPart;
+use oncelog_payload::{RecordPart, SchemaDecoder};
 
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
@@ -201,6 +201,11 @@ impl Console {
         record: &UnencodedRecord,
     ) -> Result<Option<Vec<u8>>, ApiError> {
         let Some(Payload { bytes, encoding }) = payload else { return Ok(None) };
+        if let Encoding::Decoded { json, .. } = &encoding
+            && self.meaning_in(topic, part, bytes.clone()).await?.as_ref() == Some(json)
+        {
+            return Ok(Some(bytes));
+        }
         let wrong = |why: String| ApiError::invalid(format!("The {} cannot be encoded: {why}.", part.name()));
         let registry = || self.registry.as_ref().ok_or_else(|| wrong("console.schema_registry is not set".to_owned()));
         let _turn = match encoding {
@@ -222,6 +227,18 @@ impl Console {
         let encode =
             move |_: &Self| edit.map_or_else(|| encoder.encode(&bytes), |json| encoder.apply_edit(Some(&bytes), &json));
         self.blocking(encode).await?.map(Some).map_err(wrong)
+    }
+
+    /// Some schemas can be read but not written, and a copy that means the same in its new topic needs no more.
+    async fn meaning_in(
+        self: &Arc<Self>,
+        topic: &str,
+        part: RecordPart,
+        bytes: Vec<u8>,
+    ) -> Result<Option<String>, ApiError> {
+        let _permit = self.scans.permit().await?;
+        let (mut decoder, topic) = (SchemaDecoder::new(self.registry.as_ref(), REQUEST_TIMEOUT), topic.to_owned());
+        self.blocking(move |_| decoder.decode(&topic, part, &bytes)?.json().map(str::to_owned)).await
     }
 
     /// Returns the client's end of a connection, and the work that serves it until that end is dropped.

@@ -168,3 +168,19 @@ scene('a reset that never arrived is not shown as applied, although it moves no 
   await tab.click('Reset 1 offset');
   await tab.says('dialog [role=alert]', 'The broker does not respond.');
 });
+
+scene('a copy to another topic needs no schema for writing, and one that is not decoded gets a warning', async (tab) => {
+  const own = await withRegistry(() => ({ schemaType: 'JSON', schema: JSON.stringify({ type: 'string', pattern: '^(?!x)' }) }));
+  await own.clients.create('other');
+  await own.clients.send('first', ['"a"', '{'].map((text) => ({ value: Buffer.from(`\0\0\0\0\u0007${text}`) })));
+  for (const [offset, warnings] of [[0, 0], [1, 1]]) {
+    await tab.open(`topics/first?record=0.${offset}`, own);
+    await tab.says('.drawer', offset === 0 ? 'JSON Schema, schema 7' : 'not decoded: it is cut off');
+    await tab.click('Edit a copy');
+    await tab.page.getByLabel('Topic', { exact: true }).selectOption('other');
+    await tab.counts('.dock .open-text', warnings);
+    await tab.click('Send');
+    await tab.says('.dock .notice', `offset ${offset}`);
+  }
+  assert.deepEqual(await hexOf(own, 'other'), await hexOf(own, 'first'));
+});
