@@ -17,7 +17,8 @@ pub(super) fn top_level(file: &File, name: Option<&str>) -> Result<(u64, Message
     let mut all = (0..).zip(file.descriptor.messages());
     all.find(|(_, it)| name.is_none_or(|name| name == it.name() || name == it.full_name())).ok_or_else(|| {
         let names: Vec<String> = file.descriptor.messages().map(|it| it.name().to_owned()).collect();
-        format!("the schema has no such message, but only these: {:.200}", names.join(", "))
+        let (wanted, names) = (name.unwrap_or_default(), names.join(", "));
+        format!("the schema has no message {wanted:.200}, and SUBJECT#Name selects one of these: {names:.200}")
     })
 }
 

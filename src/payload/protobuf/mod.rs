@@ -118,7 +118,9 @@ pub(crate) fn read_kinds(file: &File, body: &mut &[u8]) -> Vec<MessageDescriptor
 /// Returns the name of a body's message, unless that is the first of the file.
 pub(crate) fn later_message(file: &File, mut body: &[u8]) -> Option<String> {
     let kind = read_kinds(file, &mut body).into_iter().next()?;
-    (kind != file.descriptor.messages().next()?).then(|| kind.full_name().to_owned())
+    // Without its package, a name also fits the same message in another schema.
+    let name = if kind.parent_message().is_some() { kind.full_name() } else { kind.name() };
+    (kind != file.descriptor.messages().next()?).then(|| name.to_owned())
 }
 
 /// In place of a path, Apicurio's serializer writes a message with its length, whose field 1 is the name.
