@@ -56,7 +56,9 @@ export function recordOf(draft, copy) {
   const header = (/** @type {string} */ typed) => {
     const at = copied.findIndex((each) => line(each) === typed);
     if (at >= 0) return copied.splice(at, 1)[0];
-    const [name, text = ''] = typed.split(/[:=](.*)/s).map((each) => each.trim());
+    const known = copy?.headers.find((each) => typed.startsWith(`${each.name}: `))?.name;
+    const parts = known === undefined ? typed.split(/: |=/.test(typed) ? /(?:: |=)(.*)/s : /:(.*)/s) : [known, typed.slice(known.length + 1)];
+    const [name, text = ''] = parts.map((each) => each.trim());
     return { name, value: text === '(null)' ? null : text.startsWith('(base64) ') ? bytesOf(`header ${name}`, text.replace('(base64) ', ''), 'base64') : { text } };
   };
   return {

@@ -4,9 +4,9 @@ import test from 'node:test';
 import { draftOf, recordOf } from '../../../console/app/draft.js';
 
 test('what is typed', () => {
-  assert.deepEqual(recordOf({ ...draftOf(null), headers: 'url: a:b=c\nid=a:b\n\nbare\nnone: (null)\nraw: (base64) /w', partition: '0' }, null), {
+  assert.deepEqual(recordOf({ ...draftOf(null), headers: 'url: a:b=c\nce:id=a:b\n\nbare\nnone: (null)\nraw: (base64) /w', partition: '0' }, null), {
     key: null, value: { text: '' }, partition: 0, transaction: null,
-    headers: [{ name: 'url', value: { text: 'a:b=c' } }, { name: 'id', value: { text: 'a:b' } }, { name: 'bare', value: { text: '' } }, { name: 'none', value: null }, { name: 'raw', value: { base64: '/w==' } }],
+    headers: [{ name: 'url', value: { text: 'a:b=c' } }, { name: 'ce:id', value: { text: 'a:b' } }, { name: 'bare', value: { text: '' } }, { name: 'none', value: null }, { name: 'raw', value: { base64: '/w==' } }],
   });
 });
 
@@ -23,4 +23,9 @@ test('a copy of text keeps its kind of line break', () => {
   assert.deepEqual([draft.format, draft.value], ['text', 'a\nb']);
   assert.deepEqual(recordOf({ ...draft, value: 'a\nb\nc' }, copy('a\r\nb')).value, { text: 'a\r\nb\r\nc' });
   assert.equal(draftOf(copy('a\r\nb\n')).format, 'base64');
+});
+
+test('an edited header keeps its name', () => {
+  const copy = { partition: 0, key: null, value: null, headers: [{ name: 'k=1', value: { size: 3, text: 'old' } }] };
+  assert.deepEqual(recordOf({ ...draftOf(copy), headers: 'k=1: new' }, copy).headers, [{ name: 'k=1', value: { text: 'new' } }]);
 });
