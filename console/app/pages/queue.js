@@ -76,7 +76,7 @@ const Remarks = ({ of }) => html`${Object.entries(of.targets).map(([topic, recor
   ${of.lost > 0 && html`<p class="bad-text">${counted(of.lost, 'record is', 'records are')} deleted from the original topic and cannot be sent back, because the dead-letter topic has no copy. A redrive skips such records for good.</p>`}
   ${of.foreign > 0 && html`<p class="bad-text">${counted(of.foreign, 'record names', 'records name')} a topic that the group does not read, and will be skipped for good.</p>`}
   ${of.aborted > 0 && html`<p>${counted(of.aborted, 'record was', 'records were')} aborted by the producer, and will not be sent.</p>`}
-  ${of.has_more && html`<p>There are more dead-letter records than can be sent at once. Repeat this action to send the rest.</p>`}`;
+  ${of.has_more && html`<p>More dead-letter records wait. Repeat this action to send them.</p>`}`;
 
 /** Counts first, and sends after a confirmation. @param {{ id: string, onClose: () => void }} props */
 function Redrive({ id, onClose }) {
