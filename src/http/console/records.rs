@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use hyper::StatusCode;
 use serde::Serialize;
 use tokio::sync::{Mutex, MutexGuard, Semaphore, SemaphorePermit};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::batch::RecordsError;
@@ -32,9 +32,10 @@ use crate::routes::{CONSOLE, HttpRoute, Memory, Names, NoRoute, bounded};
 const SCAN_TIME: Duration = Duration::from_secs(2);
 /// How long a page waits for the schemas of its values.
 const REGISTRY_PATIENCE: Duration = Duration::from_secs(1);
-/// After a search, the next one waits this many times as long as it took. Searches back to back then take a fortieth of
-/// one core from producers, and a person who searches once does not wait at all.
+/// A search costs this many times as long as it took. Searches back to back then take a fortieth of one core from producers.
 const SEARCH_PAUSE_FACTOR: u32 = 40;
+/// Time without searches is saved up to this much, so a person's search of a second does not wait at all.
+const SEARCH_CREDIT: Duration = Duration::from_secs(40);
 const MAX_SEARCH_PAUSE: Duration = Duration::from_millis(1_500);
 /// A page is read again if compaction replaced segments meanwhile.
 const PAGE_TRIES: u32 = 3;
@@ -100,7 +101,8 @@ enum Field {
 pub(super) struct Scans {
     permits: Semaphore,
     pub(super) max_decompressed_bytes: usize,
-    next_search: Mutex<Instant>,
+    /// When the searches so far are paid for.
+    searches_paid: Mutex<Instant>,
     /// A schema for writing can take much memory, so one is loaded at a time.
     encoding: Mutex<()>,
 }
@@ -110,7 +112,7 @@ impl Scans {
         Self {
             permits: Semaphore::new((memory_bytes / (256 << 20)).clamp(1, 4)),
             max_decompressed_bytes: (memory_bytes / 32).clamp(2 << 20, 64 << 20),
-            next_search: Mutex::new(Instant::now()),
+            searches_paid: Mutex::new(Instant::now()),
             encoding: Mutex::default(),
         }
     }
@@ -125,10 +127,18 @@ impl Scans {
     }
 
     async fn throttle_search(&self) -> Result<MutexGuard<'_, Instant>, ApiError> {
-        let next = timeout(SCAN_TIME, self.next_search.lock()).await.map_err(|_| busy())?;
-        sleep_until(*next).await;
-        Ok(next)
+        let paid = timeout(SCAN_TIME, self.searches_paid.lock()).await.map_err(|_| busy())?;
+        sleep(search_pause(*paid, Instant::now())).await;
+        Ok(paid)
     }
+}
+
+fn search_pause(paid: Instant, now: Instant) -> Duration {
+    paid.saturating_duration_since(now + SEARCH_CREDIT)
+}
+
+fn charge_search(paid: Instant, now: Instant, took: Duration) -> Instant {
+    (paid.max(now) + took * SEARCH_PAUSE_FACTOR).min(now + SEARCH_CREDIT + MAX_SEARCH_PAUSE)
 }
 
 fn busy() -> ApiError {
@@ -200,8 +210,8 @@ impl Console {
                 break (read?, unreadable);
             }
         };
-        if let Some(mut next) = throttle {
-            *next = Instant::now() + (took * SEARCH_PAUSE_FACTOR).min(MAX_SEARCH_PAUSE);
+        if let Some(mut paid) = throttle {
+            *paid = charge_search(*paid, Instant::now(), took);
         }
         let beyond = later.len().saturating_sub(MAX_PARTITIONS);
         match window.origin.filter(|_| !rows.filter.is_empty() && parts.len() > MAX_PARTITIONS) {
@@ -413,5 +423,24 @@ fn next(cursors: &[Cursor], direction: Direction) -> String {
     match direction {
         Direction::Forward => format!("after:{}", positions(|cursor| cursor.left.start)),
         Direction::Backward => format!("before:{}", positions(|cursor| cursor.left.end)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn searches_run_freely_for_a_second_and_then_take_a_fortieth_of_the_time() {
+        let (began, took) = (Instant::now(), Duration::from_millis(10));
+        let (mut paid, mut now) = (began, began);
+        let mut search = |_| {
+            let pause = search_pause(paid, now);
+            now += pause + took;
+            paid = charge_search(paid, now, took);
+            pause
+        };
+        assert_eq!((0..100).map(&mut search).sum::<Duration>(), Duration::ZERO);
+        assert_eq!((0..100).map(&mut search).last(), Some(took * 39));
     }
 }
