@@ -139,14 +139,21 @@ impl Group {
         let deadline = Instant::now() + self.broker.timeout / 2;
         let mut rows = Vec::new();
         let mut unasked = 0;
+        let mut statuses = SortedMap::new();
+        for some in groups.chunks(GroupStatus::MAX_GROUPS).take_while(|_| Instant::now() < deadline) {
+            statuses.extend(cluster.group_statuses(some).await);
+        }
         for group in groups {
-            let has_time = Instant::now() < deadline;
-            unasked += usize::from(!has_time);
-            let status = match if has_time { cluster.group_status(&group.name).await } else { Ok(None) } {
-                // The user may list the group, but not describe it.
-                Err(failure) if failure.code().is_some() => None,
-                status => status.map_err(|failure| failure.to_string())?,
-            };
+            let mut status = statuses.remove(&group.name);
+            if status.is_none() && Instant::now() < deadline {
+                status = match cluster.group_status(&group.name).await {
+                    // The user may list the group, but not describe it.
+                    Err(failure) if failure.code().is_some() => None,
+                    status => status.map_err(|failure| failure.to_string())?,
+                };
+            } else if status.is_none() {
+                unasked += 1;
+            }
             rows.push(Row {
                 group: group.name,
                 state: group.state,

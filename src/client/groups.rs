@@ -1,19 +1,27 @@
 //! Requests that list and describe groups and their offsets.
 
+use bytes::Bytes;
 use kafka_protocol::messages::consumer_group_describe_response::{Assignment, Member};
+use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, DescribeGroupsResponse, ListGroupsRequest, OffsetFetchRequest,
 };
 
-use oncelog_engine::SortedMap;
 use oncelog_engine::coordinator::diagnosis::GroupStatus;
 use oncelog_engine::group::GroupType;
+use oncelog_engine::{SortedMap, SortedSet};
 
 use super::StreamsDetails;
 use super::cluster::{RequestRecipient, text};
 use super::codes::{GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION};
 use super::membership::assigned;
 use super::{ClientError, ClusterClient, PartitionName};
+
+/// How many groups' offsets one request asks for.
+const GROUPS_AT_ONCE: usize = 256;
+
+type Offsets = SortedMap<PartitionName, i64>;
 
 /// One entry of a ListGroups response.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,6 +33,8 @@ pub struct GroupOverview {
     pub protocol_type: String,
     /// Such as `classic`, `consumer`, `share` or `streams`.
     pub kind: String,
+    /// The broker that has listed it, which is its coordinator.
+    pub node: Option<i32>,
 }
 
 /// A group as its coordinator describes it.
@@ -68,9 +78,11 @@ impl ClusterClient {
                 } else {
                     group.group_type.to_lowercase()
                 },
+                node: Some(node),
             }));
         }
         groups.sort_by(|one, other| one.name.cmp(&other.name));
+        groups.dedup_by(|one, other| one.name == other.name);
         Ok(groups)
     }
 
@@ -146,15 +158,63 @@ impl ClusterClient {
         let request = OffsetFetchRequest::default()
             .with_group_id(text(group).into())
             .with_topics(Some(Vec::new()))
-            .with_unknown_tagged_field(GroupStatus::TAG, bytes::Bytes::new());
+            .with_unknown_tagged_field(GroupStatus::TAG, Bytes::new());
         let response = self.call(&RequestRecipient::Group(group.to_owned()), 2..=7, &request).await?;
-        let field = |tag| response.unknown_tagged_fields.get(&tag).map(|bytes| &**bytes);
-        let decode = |bytes| GroupStatus::decode(bytes, field(GroupStatus::DETAILS_TAG), field(GroupStatus::LAG_TAG));
-        Ok(field(GroupStatus::TAG).and_then(decode))
+        Ok(status_in(|tag| response.unknown_tagged_fields.get(&tag)))
+    }
+
+    /// Asks for the diagnoses of up to [`GroupStatus::MAX_GROUPS`] groups at once. The others must be asked for alone.
+    pub async fn group_statuses(&mut self, groups: &[GroupOverview]) -> SortedMap<String, GroupStatus> {
+        let request = OffsetFetchRequest::default().with_unknown_tagged_field(GroupStatus::TAG, Bytes::new());
+        let found = self.fetch_groups(groups, &request, Some(Vec::new())).await.into_iter();
+        found
+            .filter_map(|it| Some((it.group_id.to_string(), status_in(|tag| it.unknown_tagged_fields.get(&tag))?)))
+            .collect()
+    }
+
+    /// Returns [`Self::all_committed`] for each of the groups, in few requests.
+    pub async fn all_committed_of(&mut self, groups: &[GroupOverview]) -> Vec<Result<Offsets, ClientError>> {
+        let offsets = |group: OffsetFetchResponseGroup| {
+            let all = group.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
+            let committed = all.clone().filter(|(_, it)| it.committed_offset >= 0);
+            let named =
+                committed.map(|(topic, it)| (PartitionName::new(&topic.name, it.partition_index), it.committed_offset));
+            all.clone().all(|(_, it)| it.error_code == 0).then(|| (group.group_id.to_string(), named.collect()))
+        };
+        let mut results = Vec::with_capacity(groups.len());
+        for some in groups.chunks(GROUPS_AT_ONCE) {
+            let found = self.fetch_groups(some, &OffsetFetchRequest::default(), None).await;
+            let mut found: SortedMap<String, Offsets> = found.into_iter().filter_map(offsets).collect();
+            for group in some {
+                results.push(match found.remove(&group.name) {
+                    Some(offsets) => Ok(offsets),
+                    None => self.all_committed(&group.name).await,
+                });
+            }
+        }
+        results
+    }
+
+    /// Omits each group that fails for any reason. Asked for alone, it is then retried or gets its error.
+    async fn fetch_groups(
+        &mut self,
+        groups: &[GroupOverview],
+        request: &OffsetFetchRequest,
+        topics: Option<Vec<OffsetFetchRequestTopics>>,
+    ) -> Vec<OffsetFetchResponseGroup> {
+        let query = OffsetFetchRequestGroup::default().with_topics(topics);
+        let mut found = Vec::new();
+        for node in groups.iter().filter_map(|group| group.node).collect::<SortedSet<_>>() {
+            let own = groups.iter().filter(|group| group.node == Some(node));
+            let queries = own.map(|group| query.clone().with_group_id(text(&group.name).into())).collect();
+            let response = self.call(&RequestRecipient::Node(node), 8..=9, &request.clone().with_groups(queries)).await;
+            found.extend(response.into_iter().flat_map(|it| it.groups).filter(|group| group.error_code == 0));
+        }
+        found
     }
 
     /// Returns all committed offsets of a group, without those pending in open transactions.
-    pub async fn all_committed(&mut self, group: &str) -> Result<SortedMap<PartitionName, i64>, ClientError> {
+    pub async fn all_committed(&mut self, group: &str) -> Result<Offsets, ClientError> {
         let request = OffsetFetchRequest::default().with_group_id(text(group).into()).with_topics(None);
         let recipient = RequestRecipient::Group(group.to_owned());
         let response = self.call_with_retry(&recipient, 2..=7, &request, |response| response.error_code).await?;
@@ -168,6 +228,11 @@ impl ClusterClient {
         offsets.retain(|_, offset| *offset >= 0);
         Ok(offsets)
     }
+}
+
+fn status_in<'a>(fields: impl Fn(i32) -> Option<&'a Bytes>) -> Option<GroupStatus> {
+    let field = |tag| fields(tag).map(|bytes| &**bytes);
+    GroupStatus::decode(field(GroupStatus::TAG)?, field(GroupStatus::DETAILS_TAG), field(GroupStatus::LAG_TAG))
 }
 
 fn parts(assignment: &Assignment) -> Vec<PartitionName> {

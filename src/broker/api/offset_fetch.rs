@@ -62,7 +62,15 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let mut list = ListResponse::new(ctx, call);
     let mut codes = Codes::new(ctx, call);
     let rights = call.rights(ctx);
-    for query in queries(call.version, request) {
+    let queries = queries(call.version, request);
+    let mut statuses = SortedMap::new();
+    if wants_status {
+        let visible = queries.iter().filter(|query| rights.may_describe(ResourceType::Group, &query.group));
+        let ids = visible.take(GroupStatus::MAX_GROUPS).map(|query| GroupId::from(query.group.as_str())).collect();
+        let found = Arc::clone(&ctx.broker).group_statuses(ids, rights.permissions().clone(), &ctx.config);
+        statuses = Box::pin(found).await.unwrap_or_default();
+    }
+    for query in queries {
         if requested.is_empty() {
             call.trace_group(&query.group);
         }
@@ -73,23 +81,17 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             // A repeated group is refused, because each entry would add all its offsets to the response.
             Ok(()) => refused(query, Refusal::InvalidRequest),
         };
+        let status = (wants_status && found.topics.is_ok()).then(|| statuses.remove(&GroupId::from(&*found.group)));
+        let fields = status.flatten().into_iter().flat_map(|status| {
+            let (details, lag) = (status.encode_details(), status.encode_lag());
+            [(GroupStatus::TAG, status.encode()), (GroupStatus::DETAILS_TAG, details), (GroupStatus::LAG_TAG, lag)]
+        });
+        let fields = fields.map(|(tag, bytes)| (tag, bytes.into())).collect();
         if call.version < BATCHED {
-            let mut status = None;
-            if wants_status && found.topics.is_ok() {
-                let group = GroupId::from(found.group.as_str());
-                status =
-                    Box::pin(Arc::clone(&ctx.broker).group_status(group, rights.permissions().clone(), &ctx.config))
-                        .await;
-            }
-            let mut response = response::single_group(call.version, found, &mut codes);
-            if let Some(status) = status {
-                response.unknown_tagged_fields.insert(GroupStatus::TAG, status.encode().into());
-                response.unknown_tagged_fields.insert(GroupStatus::DETAILS_TAG, status.encode_details().into());
-                response.unknown_tagged_fields.insert(GroupStatus::LAG_TAG, status.encode_lag().into());
-            }
-            return call.encode(&response);
+            return call
+                .encode(&response::single_group(call.version, found, &mut codes).with_unknown_tagged_fields(fields));
         }
-        list.push(&response::batched_group(found, &mut codes))?;
+        list.push(&response::batched_group(found, &mut codes).with_unknown_tagged_fields(fields))?;
     }
     Ok(list.finish())
 }

@@ -335,6 +335,8 @@ impl GroupStatus {
     pub const DETAILS_TAG: i32 = 0x6F6F;
     /// The field with `lag` and `lag_age_ms`, in the same form.
     pub const LAG_TAG: i32 = 0x6F70;
+    /// The most groups of one request that get a status.
+    pub const MAX_GROUPS: usize = 64;
     const VERSION: u8 = 1;
 
     /// Adds the figures that only the commands need.

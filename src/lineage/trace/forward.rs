@@ -36,16 +36,13 @@ pub async fn forward(
     let search = TraceSearch::new(reader, place, rule, caller).await?;
     // The history that is opened afterwards has every move that led to these offsets.
     let mut offsets = SortedMap::new();
-    for group in search.reader.cluster.groups().await?.into_iter().filter(|group| group.kind != "share") {
-        // Describe on the cluster lists every group, also those that the user may not describe.
-        if !(caller.sees)(ResourceType::Group, &group.name) {
-            continue;
-        }
-        match search.reader.cluster.all_committed(&group.name).await {
-            Err(failure) if failure.code() == Some(GROUP_AUTHORIZATION_FAILED) => {}
-            committed => {
-                offsets.insert(group.name.clone(), committed?);
-            }
+    let mut groups = search.reader.cluster.groups().await?;
+    // Describe on the cluster lists every group, also those that the user may not describe.
+    groups.retain(|group| group.kind != "share" && (caller.sees)(ResourceType::Group, &group.name));
+    let all = search.reader.cluster.all_committed_of(&groups).await;
+    for (group, committed) in groups.into_iter().zip(all) {
+        if !committed.as_ref().is_err_and(|failure| failure.code() == Some(GROUP_AUTHORIZATION_FAILED)) {
+            offsets.insert(group.name, committed?);
         }
     }
     if let Some(group) = rule.group.as_ref().filter(|group| offsets.get(*group).is_none_or(SortedMap::is_empty)) {

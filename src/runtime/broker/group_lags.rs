@@ -14,7 +14,7 @@ use oncelog_engine::coordinator::diagnosis::{Diagnosis, GroupStatus, PartitionLa
 use oncelog_engine::coordinator::offsets::{GroupProgress, VisibleOffset};
 use oncelog_engine::fetch::Isolation;
 use oncelog_engine::group::GroupType;
-use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap};
+use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, SortedSet};
 use oncelog_metrics::GroupLag;
 
 use super::Broker;
@@ -27,42 +27,54 @@ use crate::waiting::futures::blocking;
 const COUNTED_LAG: u16 = 1_000;
 /// How long a request reads batch headers. After that, lag is given in offsets only.
 pub const READ_BUDGET: Duration = Duration::from_millis(500);
+/// The same for all groups of a request together.
+const SHARED_READ_BUDGET: Duration = Duration::from_secs(2);
 /// How long it searches one partition for a committed record among aborted ones.
 const SEARCH_BUDGET: Duration = Duration::from_millis(50);
 /// How many partitions a diagnosis opens to find the age of their lag.
 const MAX_OPENED: usize = 64;
 
 impl Broker {
-    /// Diagnoses a group. Returns `None` if it does not exist, or the broker is stopping.
-    pub async fn group_status(
+    /// Diagnoses those of the groups that exist. Returns `None` if the broker is stopping.
+    pub async fn group_statuses(
         self: Arc<Self>,
-        id: GroupId,
+        ids: Vec<GroupId>,
         permissions: Permissions,
         config: &Config,
-    ) -> Option<GroupStatus> {
-        let mut group = self.group_progress(vec![id]).await.ok()?.pop()?;
+    ) -> Option<SortedMap<GroupId, GroupStatus>> {
+        let mut groups = self.group_progress(ids).await.ok()?;
         let catalog = self.catalog();
-        group.redact(&permissions, &catalog);
+        groups.iter_mut().for_each(|group| group.redact(&permissions, &catalog));
         let mut ends = SortedMap::new();
         let mut unopened = Vec::new();
-        for part in group.parts_read(&catalog) {
+        for part in groups.iter().flat_map(|group| group.parts_read(&catalog)).collect::<SortedSet<_>>() {
             match self.served_ends(part) {
                 Some(served) => drop(ends.insert(part, served)),
                 None => unopened.push(part),
             }
         }
         let closed = self.closed_ends(unopened).await;
-        let unread =
-            closed.iter().filter(|(part, ends)| lag_in(ends, group.offsets.get(*part), false).lag_stable > Some(0));
+        let has_lag =
+            |group: &GroupProgress, part, ends| lag_in(ends, group.offsets.get(part), false).lag_stable > Some(0);
+        let unread = closed.iter().filter(|(part, ends)| groups.iter().any(|group| has_lag(group, *part, *ends)));
         let opening = unread.take(MAX_OPENED).map(|(part, _)| self.reader().readable_within(*part, READ_BUDGET));
         // The age of the lag stays unknown in a partition that does not open.
         drop(join_all(opening).await);
         ends.extend(closed);
-        let is_dropping = self.is_dropping(&group, &permissions, config).await.ok()?;
+        let mut dropping = SortedSet::new();
+        for group in &groups {
+            dropping.extend(self.is_dropping(group, &permissions, config).await.ok()?.then(|| group.id.clone()));
+        }
         let diagnose = move || {
-            let lags = self.group_lags(&group, &ends, Instant::now() + READ_BUDGET, &permissions, &|_| {});
-            let status = group.diagnose(&lags, &catalog).with_lags(&lags, &catalog);
-            GroupStatus { diagnosis: if is_dropping { Diagnosis::Dropping } else { status.diagnosis }, ..status }
+            let last_deadline = Instant::now() + SHARED_READ_BUDGET;
+            let status = |group: GroupProgress| {
+                let deadline = last_deadline.min(Instant::now() + READ_BUDGET);
+                let lags = self.group_lags(&group, &ends, deadline, &permissions, &|_| {});
+                let status = group.diagnose(&lags, &catalog).with_lags(&lags, &catalog);
+                let diagnosis = if dropping.contains(&group.id) { Diagnosis::Dropping } else { status.diagnosis };
+                (group.id, GroupStatus { diagnosis, ..status })
+            };
+            groups.into_iter().map(status).collect()
         };
         blocking(diagnose).await.ok()
     }

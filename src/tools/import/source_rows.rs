@@ -71,6 +71,7 @@ impl SourceState {
                 kind: String::new(),
                 state: String::new(),
                 protocol_type: String::new(),
+                node: None,
             });
         }
         for overview in groups.into_values().filter(|group| selection.has_group(&group.name)) {

@@ -17,6 +17,7 @@ use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::groups::reads;
 use crate::raw::txn::Member;
+use crate::transactions::operators::series;
 
 /// Runs a command against the broker at this address.
 pub(crate) fn ask(at: impl ToString, line: &str) -> Said {
@@ -398,4 +399,20 @@ fn new_configs_delete_records_only_with_consent() {
     for allowed in ["retention.ms=3d retention.bytes=1GiB", "segment.ms=1h", "retention.ms=1d --execute"] {
         told(&broker, &format!("topic set t {allowed}"));
     }
+}
+
+#[test]
+fn a_list_and_a_trace_ask_for_many_groups_at_once() {
+    let broker = TestBroker::start();
+    let mut client = broker.connect();
+    assert_eq!((client.create_topic("t", 1), client.produce("t", 0, None, &Batch::plain(130)).code), (0, 0));
+    for offset in 0..130 {
+        assert_eq!(client.offset_commit(&format!("g{offset:03}"), &Member::default(), "t", 0, offset), 0);
+    }
+    let requests = || series(&broker, "oncelog_requests_total{api=\"OffsetFetch\"}");
+    assert_eq!(crate::console::column(&told_json(&broker, "group list"), "lag"), (1..=130).rev().collect::<Value>());
+    assert_eq!(requests(), 3.0);
+    let way = ask(broker.address(), "trace t:0:0").stdout;
+    assert!(way.contains("g000: waiting") && way.contains("g001: unverified"), "{way}");
+    assert_eq!(requests(), 4.0);
 }
