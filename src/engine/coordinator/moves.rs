@@ -139,7 +139,11 @@ impl TopicNames {
         end: Option<Offset>,
     ) {
         let Some((topic, partition)) = state.catalog().part(part) else { return };
-        self.ids.entry(topic.name.to_string()).or_insert_with(|| topic_id_text(topic.id));
-        spans.entry(topic.name.to_string()).or_default().push(OffsetSpan { partition, first, end });
+        let (name, span) = (topic.name.as_str(), OffsetSpan { partition, first, end });
+        if let Some(known) = spans.get_mut(name) {
+            return known.push(span);
+        }
+        self.ids.entry(name.to_owned()).or_insert_with(|| topic_id_text(topic.id));
+        spans.entry(name.to_owned()).or_default().push(span);
     }
 }

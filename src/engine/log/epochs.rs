@@ -124,13 +124,14 @@ const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 pub fn topic_id_text(topic: TopicId) -> String {
     // 128 bits are 21 groups of six and one of two, which base64 fills up with zeros.
     let bits = u128::from_be_bytes(topic.0);
-    (0..22_u32)
-        .filter_map(|at| {
-            let six = if at == 21 { bits << 4 } else { bits >> 122_u32.saturating_sub(at.saturating_mul(6)) };
-            let index = usize::try_from(six & 63).ok()?;
-            ALPHABET.get(index).map(|byte| char::from(*byte))
-        })
-        .collect()
+    let letter = |at: u32| {
+        let six = if at == 21 { bits << 4 } else { bits >> 122_u32.saturating_sub(at.saturating_mul(6)) };
+        let index = usize::try_from(six & 63).ok()?;
+        ALPHABET.get(index).map(|byte| char::from(*byte))
+    };
+    let mut text = String::with_capacity(22);
+    text.extend((0..22).filter_map(letter));
+    text
 }
 
 #[cfg(test)]
