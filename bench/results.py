@@ -1,10 +1,10 @@
-"""The samples of bench/compare, and the tables of their medians."""
+"""The samples of bench/compare, and the tables of their medians and spreads."""
 
 import statistics
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from loads import ABORT_PERCENTS, ABORTING_LIBRARIES, SATURATED, STEADY
+from loads import ABORT_PERCENTS, ABORTING_LIBRARIES, OF_FLOOR, SATURATED, STEADY
 
 Figures = dict[str, float]
 
@@ -77,13 +77,25 @@ class Results:
     def rounds(self, broker: str, load: str) -> list[Sample]:
         return [sample for sample in self.samples if sample.broker == broker and sample.load == load]
 
+    def values(self, broker: str, load: str, figure: str) -> list[float]:
+        return [sample.figures[figure] for sample in self.rounds(broker, load) if figure in sample.figures]
+
     def median(self, broker: str, load: str, figure: str) -> float | None:
-        values = [sample.figures[figure] for sample in self.rounds(broker, load) if figure in sample.figures]
+        values = self.values(broker, load, figure)
         return statistics.median(values) if values else None
 
     def cell(self, broker: str, load: str, figure: str) -> str:
+        """Returns the median, with the lowest and the highest round."""
+        values = self.values(broker, load, figure)
+        spread = f" ({_number(min(values))} to {_number(max(values))})" if len(values) > 1 else ""
         has_failed = any(sample.failure for sample in self.rounds(broker, load))
-        return _number(self.median(broker, load, figure)) + ("†" if has_failed else "")
+        return _number(self.median(broker, load, figure)) + spread + ("†" if has_failed else "")
+
+    @property
+    def floor_spread(self) -> float | None:
+        """By how much the floor's fastest round exceeds its slowest, in the load where that is most."""
+        rates = [values for load in OF_FLOOR if len(values := self.values("floor", load, "tx_per_s")) > 1]
+        return max((max(values) / min(values) - 1 for values in rates), default=None)
 
 
 def _number(value: float | None) -> str:
@@ -131,13 +143,15 @@ def _aborts(results: Results) -> str:
             loads = [f"aborts-{library}-{percent}" for percent in ABORT_PERCENTS]
             without, *rates = [results.median(broker, load, "tx_per_s") for load in loads]
             ratios = [f"{rate / without:.2f}" if without and rate is not None else "" for rate in rates]
-            rows.append([library, broker, _number(without), *ratios])
+            rows.append([library, broker, results.cell(broker, loads[0], "tx_per_s"), *ratios])
     ratios = [f"With {percent} % aborts, to that" for percent in ABORT_PERCENTS[1:]]
     return _table(["Client", "Broker"], ["Transactions/s without aborts", *ratios], rows)
 
 
 def markdown(results: Results) -> str:
     setup = "\n".join(f"* {name}: {text}" for name, text in results.setup.items())
+    if results.floor_spread is not None:
+        setup += f"\n* The floor's rates vary between rounds by up to {results.floor_spread:.0%}"
     parts = [setup, _saturated(results), _aborts(results), _steady(results)]
     for sample in results.failures:
         parts.append(f"† The medians leave out a failed round of `{sample.load}` on {sample.broker}: {sample.failure}")

@@ -27,6 +27,7 @@ else:
     from launch import Broker, Process, reserve_port
 
 SHORT_BACKOFF = "add.partitions.to.txn.retry.backoff.ms=1"
+FLUSH_EACH = "log.flush.interval.messages=1"
 TLS = ("listeners.external.protocol=SSL", "tls.dev_certs=true")
 # Otherwise Kafka would remove the files of one load a minute later, in the measured time of another.
 PROMPT_DELETION = ("log.segment.delete.delay.ms=500", "log.initial.task.delay.ms=500")
@@ -35,13 +36,15 @@ PROMPT_DELETION = ("log.segment.delete.delay.ms=500", "log.initial.task.delay.ms
 @dataclass(frozen=True)
 class Server:
     port: int
+    # It is 0 for several brokers, because the CPU and memory of one would mislead.
     pid: int
     data: Path
     # The certificate that its clients must trust, if it has TLS.
     authority: Path | None = None
 
     def reset_peak(self) -> None:
-        Path(f"/proc/{self.pid}/clear_refs").write_text("5")
+        if self.pid:
+            Path(f"/proc/{self.pid}/clear_refs").write_text("5")
 
     def peak_mib(self) -> float:
         _, found, rest = Path(f"/proc/{self.pid}/status").read_text().partition("VmHWM:")
@@ -148,6 +151,28 @@ def cluster(program: Path, settings: Sequence[str], log: Path, has_tls: bool) ->
 
 
 @contextlib.contextmanager
+def three_brokers(program: Path, settings: Sequence[str], log: Path, _has_tls: bool) -> Iterator[Server]:
+    """Runs a cluster as for production, with a synchronous standby. All its files are on the disk."""
+    with (
+        scratch() as folder,
+        Database(log.with_name("postgres.log")) as primary,
+        Database(log.with_name("standby.log"), primary),
+    ):
+        primary.sql("ALTER SYSTEM SET synchronous_standby_names = '*'")
+        primary.sql("SELECT pg_reload_conf()")
+        until("the standby confirms", lambda: primary.sql("SELECT sync_state FROM pg_stat_replication") == "sync")
+        (folder / "bucket").mkdir()
+        shared = [f"cluster.database={primary.url}", f"cluster.bucket=file://{folder}/bucket", *settings]
+        with contextlib.ExitStack() as running:
+            # The first to start becomes the leader.
+            leader, *_ = [
+                running.enter_context(oncelog(program, [*shared, f"cluster.node_id={node}"], log, False))
+                for node in (1, 2, 3)
+            ]
+            yield Server(leader.port, 0, folder)
+
+
+@contextlib.contextmanager
 def floor(program: Path, log: Path) -> Iterator[Server]:
     port = reserve_port()
     with scratch() as data, Process([program, str(port), data], log) as process:
@@ -156,13 +181,16 @@ def floor(program: Path, log: Path) -> Iterator[Server]:
 
 
 @contextlib.contextmanager
-def kafka(settings: Sequence[str], log: Path) -> Iterator[Server]:
+def kafka(settings: Sequence[str], log: Path, nodes: int = 1) -> Iterator[Server]:
+    offsets = [10 * node + step for node in range(nodes) for step in (0, 1)]
     port = reserve_port()
-    while not is_free(port + 1):
+    while not all(is_free(port + offset) for offset in offsets[1:]):
         port = reserve_port()
+    arguments = [str(nodes), str(port)]
     with (
         scratch() as data,
-        Process([BENCH / "kafka", "1", str(port), data, *PROMPT_DELETION, *settings], log, os.environ) as process,
+        Process([BENCH / "kafka", *arguments, data, *PROMPT_DELETION, *settings], log, os.environ) as process,
     ):
-        _await_port(process, port)
-        yield Server(port, int((data / "0/pid").read_text()), data / "0/log")
+        for offset in offsets:
+            _await_port(process, port + offset)
+        yield Server(port, int((data / "0/pid").read_text()) if nodes == 1 else 0, data / "0/log")
