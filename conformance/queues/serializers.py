@@ -85,7 +85,8 @@ def check_encoding(broker, client, url, topic, value, meaning):
     subject = f"{topic}-value"
     if topic == "protobuf":
         subject += "#Order"
-        read = ProtobufDeserializer(importlib.import_module("order_pb2").Order, schema_registry_client=client)
+        # Apicurio fails when the deserializer asks it for this schema, so the id and the path are compared below.
+        read = ProtobufDeserializer(importlib.import_module("order_pb2").Order)
     else:
         read = AvroDeserializer(client) if topic == "avro" else JSONDeserializer(None, schema_registry_client=client)
     copy = f"{topic}-encoded"
@@ -97,4 +98,6 @@ def check_encoding(broker, client, url, topic, value, meaning):
     stored = json.loads(oncelog(broker, "consume", copy, "--json", "--raw"))["value"]
     encoded = stored.encode() if isinstance(stored, str) else base64.b64decode(stored["base64"])
     context = SerializationContext(topic, MessageField.VALUE)
+    framing = 7 if topic == "protobuf" else 5
+    same(f"the framing of {topic}", value[:framing], encoded[:framing])
     same(f"{topic} from produce", read(value, context), read(encoded, context))
