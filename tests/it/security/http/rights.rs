@@ -345,6 +345,16 @@ fn users_send_over_sasl_ssl_and_cannot_end_each_others_transactions() {
 }
 
 #[test]
+fn a_send_id_repeats_only_the_response_to_its_own_user() {
+    let broker = TestBroker::with(secure);
+    assert_eq!(broker.connect().create_topic("t", 1), 0);
+    set_rules(&broker, "Write topic t");
+    let send =
+        |user| ok(console(&broker, &[&sign_in(&broker, user)], "POST /v1/topics/t/records", r#"{"send_id": 7}"#));
+    assert_eq!(["alice", "bob", "alice"].map(|user| send(user)["offset"].clone()), [0, 1, 0]);
+}
+
+#[test]
 fn a_replay_needs_the_rights_of_its_producer() {
     let (broker, mut client, clock) = lost_commits::with_clock(secure);
     lost_commits::lose(&mut client, &clock, "sink", "v");
