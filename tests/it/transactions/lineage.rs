@@ -7,14 +7,14 @@ use crate::commands::produce_consume::{finish, json_lines, start};
 use crate::commands::topic_and_group::ask;
 use crate::process::child::{self, Said, eventually};
 use crate::process::oncelog;
+use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 use crate::storage::backup::said;
 
 /// Writes each key as a record to `to`, in one transaction of the group with the same name, which has read `from` up to `end`.
-pub(crate) fn process(broker: &TestBroker, (from, to): (&str, &str), keys: &[&str], end: i64, commits: bool) {
-    let mut client = broker.connect();
+fn process(client: &mut Client, (from, to): (&str, &str), keys: &[&str], end: i64, commits: bool) {
     let owner = client.patient_owner(to);
     assert_eq!(client.add_partitions(to, owner, &[(to, 0)]), [0]);
     for (sequence, key) in (0..).zip(keys) {
@@ -31,17 +31,19 @@ fn keyed(mut batch: Batch, key: &str) -> Batch {
 }
 
 /// Five orders become invoices at the offsets 0, 1, 3 and 4, and one waits. The ledger loses `key-b` in an abort.
+///
+/// One connection does it all. A new one could find the last still open, and that takeover would take a number in the history.
 pub(crate) fn fill(broker: &TestBroker) {
     let mut client = broker.connect();
     assert_eq!(["orders", "invoices", "ledger"].map(|topic| client.create_topic(topic, 1)), [0; 3]);
     for key in ["key-a", "key-b", "key-c", "key-d", "key-e"] {
         assert_eq!(client.produce("orders", 0, None, &keyed(Batch::plain(1), key)).code, 0);
     }
-    process(broker, ("orders", "invoices"), &["key-a", "key-b"], 2, true);
-    process(broker, ("orders", "invoices"), &["key-c", "key-d"], 4, true);
-    process(broker, ("invoices", "ledger"), &["key-a"], 1, true);
-    process(broker, ("invoices", "ledger"), &["key-b"], 2, false);
-    process(broker, ("invoices", "ledger"), &["key-c", "key-d"], 5, true);
+    process(&mut client, ("orders", "invoices"), &["key-a", "key-b"], 2, true);
+    process(&mut client, ("orders", "invoices"), &["key-c", "key-d"], 4, true);
+    process(&mut client, ("invoices", "ledger"), &["key-a"], 1, true);
+    process(&mut client, ("invoices", "ledger"), &["key-b"], 2, false);
+    process(&mut client, ("invoices", "ledger"), &["key-c", "key-d"], 5, true);
 }
 
 fn pipeline() -> TestBroker {
@@ -116,7 +118,7 @@ fn an_audit_names_the_lost_record_and_who_moved_the_offsets() {
     );
     run(&broker, "group reset invoices --to-offset 3 --execute");
     check(&broker, "group audit invoices --offsets-only", 0, &["Only the offsets were checked"]);
-    process(&broker, ("orders", "invoices"), &["key-d", "key-e"], 5, true);
+    process(&mut broker.connect(), ("orders", "invoices"), &["key-d", "key-e"], 5, true);
     check(
         &broker,
         "group audit invoices",
@@ -194,7 +196,7 @@ fn the_window_begins_where_both_sides_are_whole() {
     check(&broker, "group audit invoices --match key", 0, &["Rule", "2 passed inputs, 1 waiting, and 2 results since"]);
     check(&broker, "group audit invoices --match key --since 1h", 3, &["Rule", "may belong to the audited time"]);
     send(&broker, "orders -K :", "key-f:x\n");
-    process(&broker, ("orders", "invoices"), &["key-e", "key-e"], 6, true);
+    process(&mut broker.connect(), ("orders", "invoices"), &["key-e", "key-e"], 6, true);
     check(&broker, "group audit invoices --match key", 1, &["missing key-f", "extra key-e"]);
 }
 
@@ -205,7 +207,7 @@ fn a_topic_that_is_created_again_accuses_nobody() {
     assert_eq!((client.delete_topic("invoices"), client.create_topic("invoices", 1)), (0, 0));
     check(&broker, "group audit invoices --match key", 3, &["Rule", "Records of invoices are deleted"]);
     send(&broker, "invoices -K :", "key-z:x\n");
-    process(&broker, ("invoices", "ledger"), &["key-z"], 1, true);
+    process(&mut broker.connect(), ("invoices", "ledger"), &["key-z"], 1, true);
     check(&broker, "group audit ledger --match key", 0, &["Rule", "1 passed input, 0 waiting, and 1 result since"]);
 }
 
@@ -218,9 +220,9 @@ fn compaction_leaves_a_hole_and_a_hidden_abort_does_not() {
     for key in ["key-a", "key-b", "key-c", "key-c"] {
         assert_eq!(client.produce("prices", 0, None, &keyed(Batch::plain(1), key)).code, 0);
     }
-    process(&broker, ("prices", "offers"), &["key-a"], 1, true);
-    process(&broker, ("prices", "offers"), &["key-b"], 2, false);
-    process(&broker, ("prices", "offers"), &["key-b", "key-c", "key-c"], 4, true);
+    process(&mut broker.connect(), ("prices", "offers"), &["key-a"], 1, true);
+    process(&mut broker.connect(), ("prices", "offers"), &["key-b"], 2, false);
+    process(&mut broker.connect(), ("prices", "offers"), &["key-b", "key-c", "key-c"], 4, true);
     check(&broker, "group audit offers --match key", 0, &["Rule", "4 results.", "Several inputs share 1 id"]);
     assert_eq!(client.set_topic("prices", &[("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1")]), 0);
     eventually("compaction", || (client.read_all("prices", 0, Isolation::ReadCommitted).len() == 3).then_some(()));
@@ -246,13 +248,13 @@ fn a_repair_sends_each_missing_input_once() {
     let again = missing("");
     assert!(again.code == Some(0) && again.stdout.is_empty() && again.stderr.contains("waiting: 1"), "{again:?}");
     check(&broker, "group audit ledger --match key", 1, &["a copy is waiting"]);
-    process(&broker, ("invoices", "ledger"), &["key-b"], 7, true);
+    process(&mut broker.connect(), ("invoices", "ledger"), &["key-b"], 7, true);
     check(&broker, "group audit ledger --match key", 0, &["Rule", "4 passed inputs, 0 waiting, and 4 results"]);
     check(&broker, "group audit invoices --match key", 0, &["Rule", "4 passed inputs, 1 waiting, and 4 results"]);
 
     // In another topic the header means nothing, so this is a second input with the key of one that has its result.
     send(&broker, "orders --json --new-timestamps", &copies.stdout);
-    process(&broker, ("orders", "invoices"), &["key-e"], 6, true);
+    process(&mut broker.connect(), ("orders", "invoices"), &["key-e"], 6, true);
     let repeating = ask(broker.address(), "group audit invoices --match key --results ledger --missing");
     let keys: Value = json_lines(&repeating.stdout).iter().map(|copy| copy["key"].clone()).collect();
     assert_eq!((repeating.code, keys), (Some(3), json!(["key-e"])), "{repeating:?}");
@@ -365,7 +367,7 @@ fn a_trace_states_facts_and_only_a_rule_says_that_a_result_is_missing() {
     for wrong in ["orders:0:5", "orders:1:0", "invoices:0:2", "none:0:0", "orders", "orders --key none"] {
         check(&broker, &format!("trace {wrong}"), 1, &[]);
     }
-    process(&broker, ("orders", "invoices"), &["key-e", "its own"], 5, true);
+    process(&mut broker.connect(), ("orders", "invoices"), &["key-e", "its own"], 5, true);
     let both = ["key-e", "invoices: committed", "key key-e", "waiting", "invoices: passed", "key its own"];
     check(&broker, "trace orders:0:4", 0, &both);
 
@@ -387,7 +389,7 @@ fn a_trace_leaves_a_circle() {
     assert_eq!(client.create_topic("circle", 1), 0);
     assert_eq!(client.produce("circle", 0, None, &keyed(Batch::plain(1), "k")).code, 0);
     for round in 0..20 {
-        process(&broker, ("circle", "circle"), &["k"], (2 * round).max(1), true);
+        process(&mut broker.connect(), ("circle", "circle"), &["k"], (2 * round).max(1), true);
     }
     let way = run(&broker, "trace circle:0:0");
     assert!(way.matches("committed in").count() == 17 && way.contains("and 1 more, which are not followed"), "{way}");
