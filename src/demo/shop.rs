@@ -80,7 +80,8 @@ async fn web_shop(workload: Arc<Workload>) -> Result<Infallible, ClientError> {
     let mut ticks = every(Duration::from_millis(100));
     for n in 0_usize.. {
         ticks.tick().await;
-        let orders = (0..4).map(|item| order(format!("web-{n}-{item}"), 100 + n % 900));
+        // The lost order comes last, because an audit leaves a loss unverified if no input before it has a result.
+        let orders = (0..4).rev().map(|item| order(format!("web-{n}-{item}"), 100 + n % 900));
         producer.send(&pick(&workload.orders, n), orders.collect()).await?;
     }
     Err(counter_overflow())
