@@ -205,8 +205,12 @@ pub(super) async fn on_thread<T: Send + 'static>(
 ) -> Result<T, StartError> {
     let (done, result) = tokio::sync::oneshot::channel();
     // The send fails only if the caller has given up.
-    thread(name, move || drop(done.send(work())))?;
-    result.await.map_err(|_| StartError(format!("thread {name} ended with a panic")))
+    let running = thread(name, move || drop(done.send(work())))?;
+    // Dropping a handle detaches its thread, and glibc can crash if that thread ends at the same moment.
+    let running = std::mem::ManuallyDrop::new(running);
+    let result = result.await;
+    let joined = std::mem::ManuallyDrop::into_inner(running).join();
+    joined.ok().and(result.ok()).ok_or_else(|| StartError(format!("thread {name} ended with a panic")))
 }
 
 pub(super) fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, StartError> {

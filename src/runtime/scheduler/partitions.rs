@@ -412,13 +412,16 @@ impl PartitionTable {
     pub fn run_pool(&self, pool: ThreadPool, router: &Router, threads: usize) {
         let Some(first) = self.queue(pool).take() else { return };
         std::thread::scope(|scope| {
-            let next = std::thread::Builder::new().name("partitions".to_owned());
-            if threads > 1
-                && let Err(error) = next.spawn_scoped(scope, || self.run_pool(pool, router, threads - 1))
-            {
+            let builder = std::thread::Builder::new().name("partitions".to_owned());
+            let next = (threads > 1).then(|| builder.spawn_scoped(scope, || self.run_pool(pool, router, threads - 1)));
+            if let Some(Err(error)) = &next {
                 tracing::warn!(%error, "a thread cannot start, so fewer partitions are flushed at a time");
             }
             self.work_from(pool, first, router);
+            // Dropping a handle detaches its thread, and glibc can crash if that thread ends at the same moment.
+            if let Some(Ok(next)) = next {
+                next.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            }
         });
     }
 
