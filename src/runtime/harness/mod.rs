@@ -137,13 +137,13 @@ impl Harness {
         }
         self.coordinator_turns += 1;
         let count = messages.min(self.inbox.len());
-        let messages: Vec<CoordinatorMessage> = self.inbox.drain(..count).collect();
+        let mut messages: Vec<CoordinatorMessage> = self.inbox.drain(..count).collect();
         let owner = self.owner.as_mut().expect("an owner");
         let mut try_seal = |part, producer_id, number| {
             let entry = self.parts.get_mut(&part).filter(|_| !self.busy.contains(&part))?;
             entry.lifecycle.try_seal(entry.mailbox.make_contiguous(), producer_id, number)
         };
-        let mut turn = match owner.turn(messages, self.now, &mut try_seal) {
+        let mut turn = match owner.turn(&mut messages, self.now, &mut try_seal) {
             Ok(turn) => turn,
             Err(error) => return self.fail(&error.to_string()),
         };

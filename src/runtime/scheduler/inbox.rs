@@ -55,6 +55,8 @@ struct Messages {
     heavy: usize,
     /// Whether any is not an EndTxn, which cannot be answered before the next flush anyway.
     is_urgent: bool,
+    /// An empty list whose memory the next turn uses again.
+    spare: Vec<CoordinatorMessage>,
 }
 
 /// Whether a message belongs to an ordinary transaction or commit of offsets, and is quick to handle. Some clients send a
@@ -93,7 +95,8 @@ impl Messages {
     }
 
     fn take(&mut self) -> Vec<CoordinatorMessage> {
-        let taken: Vec<CoordinatorMessage> = self.queue.drain(..self.queue.len().min(MESSAGES_MAX)).collect();
+        let mut taken = std::mem::take(&mut self.spare);
+        taken.extend(self.queue.drain(..self.queue.len().min(MESSAGES_MAX)));
         self.is_urgent &= !self.queue.is_empty();
         if !self.are_light() {
             self.heavy -= taken.iter().filter(|message| !is_light(message)).count();
@@ -154,10 +157,11 @@ impl CoordinatorInbox {
             self.changed.notify();
             return;
         };
-        let messages = state.messages.take();
+        let mut messages = state.messages.take();
         let result = MutexGuard::unlocked(&mut state, || {
-            turn(&mut owner, messages, now, router).map_err(|error| router.broken(&error))
+            turn(&mut owner, &mut messages, now, router).map_err(|error| router.broken(&error))
         });
+        state.messages.spare = messages;
         state.round_turns += 1;
         state.has_failed |= result.is_err();
         state.due_mono_ms = owner.deadline_mono_ms().unwrap_or(i64::MAX);
@@ -193,8 +197,8 @@ impl CoordinatorInbox {
     }
 
     pub fn run_turn(&self, next: InboxBatch, router: &Router) -> Result<Box<Coordinator>, StoreError> {
-        let InboxBatch { mut owner, messages, is_idle } = next;
-        turn(&mut owner, messages, self.clock.now(), router)?;
+        let InboxBatch { mut owner, mut messages, is_idle } = next;
+        turn(&mut owner, &mut messages, self.clock.now(), router)?;
         let backups = router.partitions.backups();
         backups.capture(&owner, &self.clock, &|unopened| router.partitions.files(unopened))?;
         if !backups.keeps_meta() {
@@ -253,7 +257,7 @@ impl CoordinatorInbox {
 
 fn turn(
     owner: &mut Coordinator,
-    messages: Vec<CoordinatorMessage>,
+    messages: &mut Vec<CoordinatorMessage>,
     now: Now,
     router: &Router,
 ) -> Result<(), StoreError> {

@@ -49,7 +49,7 @@ fn a_change_needs_the_disk_whatever_the_durability() {
     {
         let request = CoordinatorMessage::Request(harness.next_reply_to(), command.into());
         assert_eq!(
-            harness.owner.as_mut().unwrap().turn(vec![request], harness.now, &mut |_, _, _| None).unwrap().needs,
+            harness.owner.as_mut().unwrap().turn(&mut vec![request], harness.now, &mut |_, _, _| None).unwrap().needs,
             needs
         );
     }

@@ -13,14 +13,11 @@ use oncelog_engine::{GroupId, Now, PartitionId, Producer, Refusal, ReplyTo, Topi
 
 use super::end_txn::SealAttempt;
 use super::waiting::WaitingRequest;
-use super::{Coordinator, CoordinatorTurn};
+use super::{Coordinator, CoordinatorTurn, KEPT_ITEMS};
 use crate::audit::{AuditLines, ChangeAuthor};
 use crate::events::fencing::FencingEvent;
 use crate::events::{Event, TxnDecision};
 use crate::messages::{Outgoing, Reply};
-
-/// The lists of a turn are kept for the next one, unless they have room for more than this.
-const KEPT_EFFECTS: usize = 1_024;
 
 /// The effects of some steps. They are applied only after the steps are stored.
 #[derive(Debug, Default)]
@@ -139,7 +136,7 @@ impl Coordinator {
         drop((at_once, held, actions));
         turn.heartbeats.append(&mut effects.heartbeats);
         turn.concerns_groups |= effects.concerns_groups;
-        if effects.at_once.capacity() + effects.held.capacity() + effects.after_commit.capacity() <= KEPT_EFFECTS {
+        if effects.at_once.capacity() + effects.held.capacity() + effects.after_commit.capacity() <= KEPT_ITEMS {
             self.spare_effects = effects;
         }
     }

@@ -70,6 +70,9 @@ const GROUP_RETRY_MS: i64 = 1_000;
 /// A request that deletes topics or groups ends its turn after about this many rows, and continues in another.
 const ROWS_PER_TURN: usize = 1_000;
 
+/// The lists of a turn are kept for the next one, with room for at most this many items.
+const KEPT_ITEMS: usize = 1_024;
+
 /// How long the removal of a completed decision, or of a written entry, waits to share the commit of the next decision.
 const REMOVE_DELAY_MS: i64 = 1_000;
 
@@ -118,6 +121,7 @@ pub struct Coordinator {
     turns: u64,
     /// Empty lists whose memory the next turn uses again.
     spare_effects: Effects,
+    spare_steps: Vec<Step>,
     /// The number of seal attempts started so far.
     attempts: u64,
     /// Partitions whose `transactional` flag, or the retirement of whose last marker, is not flushed yet. All their grants
@@ -244,6 +248,7 @@ impl Coordinator {
             ending_this_turn: SortedSet::new(),
             turns: 0,
             spare_effects: Effects::default(),
+            spare_steps: Vec::new(),
             attempts: 0,
             first_unflushed: SortedSet::new(),
             waiting: SortedMap::new(),
@@ -260,13 +265,13 @@ impl Coordinator {
         }
     }
 
-    /// Handles `messages` and all due timers, and returns the messages to send.
+    /// Takes out `messages`, handles them and all due timers, and returns the messages to send.
     ///
     /// # Errors
     /// After `Broken` or `Damaged` the stored state is unknown. The caller must send no reply and restart the process.
     pub fn turn(
         &mut self,
-        messages: Vec<CoordinatorMessage>,
+        messages: &mut Vec<CoordinatorMessage>,
         now: Now,
         try_seal: &mut TrySeal<'_>,
     ) -> Result<CoordinatorTurn, StoreError> {
@@ -276,11 +281,11 @@ impl Coordinator {
         self.events.log_suppressed(now);
         let mut turn = CoordinatorTurn::default();
         let written_before = self.store.written();
-        let mut steps = Vec::with_capacity(messages.len() + self.completed.len());
+        let mut steps = std::mem::take(&mut self.spare_steps);
         // An ordinary request leads to a reply and messages for two partitions. Growing the list would cost more.
         turn.at_once.reserve_exact(3 * messages.len());
         let mut earlier = EarlierSteps::default();
-        for message in messages {
+        for message in messages.drain(..) {
             self.accept(message, now, try_seal, &mut turn, &mut steps, &mut earlier);
         }
         // A request that arrives after shutdown has begun must not be left waiting either.
@@ -298,6 +303,9 @@ impl Coordinator {
         if changes.is_some() || steps.iter().any(|step| matches!(step, Step::MoveLogStart(_))) {
             turn.needs = FlushLevel::Disk;
         }
+        steps.clear();
+        steps.shrink_to(KEPT_ITEMS);
+        self.spare_steps = steps;
         for effect in effects {
             self.apply(effect, now, &mut changes, &mut turn);
         }
