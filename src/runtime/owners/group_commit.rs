@@ -459,7 +459,7 @@ impl GroupCommit {
         self.state.lock().journal.written(frame);
         self.waiters.advance_with(frame.last_entry, |waiters| {
             let mut outbox = Vec::with_capacity(2 * waiters.len());
-            for waiter in waiters {
+            for waiter in waiters.drain(..) {
                 waiter.release(&mut outbox);
             }
             deliver(outbox);

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use parking_lot::Mutex;
+use smallvec::SmallVec;
 
 /// The flushed position of a log or of the journal, and the waiters for later positions. No thread blocks here: a
 /// waiter is a value that is handed to the thread that advances the queue past its position.
@@ -17,9 +18,9 @@ struct QueueState<W> {
 }
 
 impl<W> QueueState<W> {
-    fn take(&mut self, upto: u64, released: &mut Vec<W>) {
+    fn take(&mut self, upto: u64, mut release: impl FnMut(W)) {
         while let Some((_, waiter)) = self.waiting.pop_front_if(|(position, _)| *position <= upto) {
-            released.push(waiter);
+            release(waiter);
         }
     }
 }
@@ -49,22 +50,23 @@ impl<W> FlushQueue<W> {
     pub fn advance(&self, upto: u64, released: &mut Vec<W>) {
         let mut state = self.state.lock();
         state.flushed = state.flushed.max(upto);
-        state.take(upto, released);
+        state.take(upto, |waiter| released.push(waiter));
     }
 
     /// Like [`advance`](Self::advance), but the position moves only after `release` has handled all waiters. A waiter
     /// that arrives meanwhile is released after them, so no reply overtakes the update that it depends on.
-    pub(crate) fn advance_with(&self, upto: u64, mut release: impl FnMut(Vec<W>)) {
+    pub(crate) fn advance_with(&self, upto: u64, mut release: impl FnMut(&mut SmallVec<[W; 4]>)) {
+        let mut done = SmallVec::new();
         loop {
             let mut state = self.state.lock();
-            let mut done = Vec::with_capacity(state.waiting.partition_point(|(position, _)| *position <= upto));
-            state.take(upto, &mut done);
+            state.take(upto, |waiter| done.push(waiter));
             if done.is_empty() {
                 state.flushed = state.flushed.max(upto);
                 return;
             }
             drop(state);
-            release(done);
+            release(&mut done);
+            done.clear();
         }
     }
 

@@ -177,8 +177,9 @@ pub(super) fn encode<'a, B: EntryContent>(
 
 /// Reserves capacity for `bytes`, pads the buffer up to the first aligned address, and returns that index.
 pub(super) fn align(buffer: &mut Vec<u8>, bytes: usize) -> usize {
-    buffer.clear();
-    buffer.reserve(bytes + BLOCK_BYTES);
+    // The padding is never written, so it may keep its old bytes.
+    buffer.truncate(BLOCK_BYTES);
+    buffer.reserve(bytes + BLOCK_BYTES - buffer.len());
     buffer.resize(buffer.as_ptr().align_offset(BLOCK_BYTES), 0);
     buffer.len()
 }

@@ -27,10 +27,10 @@ fn a_new_waiter_does_not_overtake_those_being_released() {
     assert_eq!(queue.wait(6, "later"), None);
     let mut released = Vec::new();
     queue.advance_with(5, |waiters| {
-        if waiters == ["update"] {
+        if **waiters == ["update"] {
             assert_eq!(queue.wait(5, "reply"), None, "the update is on its way");
         }
-        released.extend(waiters);
+        released.extend(waiters.drain(..));
     });
     assert_eq!(released, ["update", "reply"]);
     assert_eq!(queue.position(), 5);
