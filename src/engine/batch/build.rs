@@ -5,6 +5,9 @@ use bytes::{BufMut, Bytes};
 use super::thin::push_zigzag;
 use super::{CHECKSUMMED_FROM, HEADER_BYTES, LENGTH_PREFIX_BYTES, TRANSACTIONAL};
 
+/// What a record with a short key has besides its value.
+const USUAL_OVERHEAD_BYTES: usize = 48;
+
 #[derive(Debug, Clone, Default)]
 pub struct UnencodedRecord {
     pub key: Option<Vec<u8>>,
@@ -62,7 +65,9 @@ impl<Records: AsRef<[UnencodedRecord]>> UnencodedBatch<Records> {
 }
 
 fn put_records(batch: &mut Vec<u8>, records: &[UnencodedRecord], first_ms: i64, wall_ms: i64) -> Option<()> {
-    let mut record = Vec::new();
+    let value_bytes = records.iter().map(|record| record.value.as_ref().map_or(0, Vec::len));
+    let mut record = Vec::with_capacity(value_bytes.clone().max().unwrap_or(0).saturating_add(USUAL_OVERHEAD_BYTES));
+    batch.reserve(value_bytes.map(|bytes| bytes.saturating_add(USUAL_OVERHEAD_BYTES)).sum());
     for (delta, UnencodedRecord { key, value, headers, timestamp_ms }) in (0..).zip(records) {
         record.clear();
         record.push(0);

@@ -290,7 +290,9 @@ pub struct UnwrittenHistoryRow {
 impl UnwrittenHistoryRow {
     /// The beginning of its records' keys. Orders alone repeat after a time without a history.
     pub fn key_prefix(&self) -> String {
-        format!("{}-{}-", self.incarnation, self.order)
+        // The index of a record fits too.
+        let room = String::with_capacity(40);
+        room + itoa::Buffer::new().format(self.incarnation) + "-" + itoa::Buffer::new().format(self.order) + "-"
     }
 
     pub(crate) fn is_gap(&self) -> bool {
@@ -300,12 +302,14 @@ impl UnwrittenHistoryRow {
 
 /// Returns `None` if the records are too large for one batch. Every Kafka client can read gzip.
 pub fn batch_of(waiting: &[Arc<UnwrittenHistoryRow>]) -> Option<Bytes> {
-    let mut records = Vec::new();
+    let mut records = Vec::with_capacity(waiting.len());
     for row in waiting {
-        let prefix = row.key_prefix();
-        for (index, line) in row.json.split(|byte| *byte == b'\n').enumerate() {
+        let mut start = 0;
+        for (index, end) in memchr::memchr_iter(b'\n', &row.json).chain([row.json.len()]).enumerate() {
+            let line = row.json.get(start..end)?;
+            start = end.saturating_add(1);
             records.push(build::UnencodedRecord {
-                key: Some(format!("{prefix}{index}").into_bytes()),
+                key: Some((row.key_prefix() + itoa::Buffer::new().format(index)).into_bytes()),
                 value: Some(line.to_vec()),
                 headers: Vec::new(),
                 timestamp_ms: Some(row.wall_ms),
