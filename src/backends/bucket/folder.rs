@@ -4,9 +4,9 @@
 
 use std::collections::BinaryHeap;
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::ops::{ControlFlow, Range};
-use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Once;
 
@@ -204,15 +204,18 @@ impl Folder {
     }
 
     fn read(&self, name: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>> {
-        let Some(file) = if_present(File::open(self.0.join(name)))? else { return Ok(None) };
+        let Some(mut file) = if_present(File::open(self.0.join(name)))? else { return Ok(None) };
         let found = file.metadata()?;
         let range = range.unwrap_or(0..u64::MAX);
         if found.is_dir() {
             return Ok(None);
         }
         let length = range.end.min(found.len()).saturating_sub(range.start);
-        let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];
-        file.read_exact_at(&mut bytes, range.start)?;
+        let mut bytes = Vec::with_capacity(usize::try_from(length).map_err(io::Error::other)?);
+        file.seek(SeekFrom::Start(range.start.min(found.len())))?;
+        if (file.take(length).read_to_end(&mut bytes)? as u64) < length {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
         Ok(Some(bytes.into()))
     }
 }

@@ -13,6 +13,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::disk::FlushedAppends;
 
+use crate::cache::chunks::as_usize;
 use crate::checkpoints::lifetime::{RecordRetention, topic_at};
 use crate::checkpoints::packing::pack;
 use crate::journal::format::{Entry, FileNumber, PAGED, Piece};
@@ -179,7 +180,9 @@ impl PendingUploadObject {
     ) -> io::Result<Option<Self>> {
         // The name comes first, so that a purge waits for bytes whose file is removed from here on.
         let object = writer.open_name();
-        let mut bytes = Vec::new();
+        // A list that grew with each file would be copied each time.
+        let unsent_bytes: u64 = offered.iter().map(|file| writer.unsent_bytes(*file)).sum();
+        let mut bytes = Vec::with_capacity(as_usize(unsent_bytes.min(max_bytes)));
         let mut files = Vec::new();
         let mut ranges: Vec<Range<u64>> = Vec::new();
         for replicated in offered.iter().filter_map(|file| writer.file(*file)) {
@@ -193,7 +196,7 @@ impl PendingUploadObject {
             let truncations = content.truncations;
             drop(content);
             if !range.is_empty() {
-                bytes.reserve_exact(crate::cache::chunks::as_usize(length(&range)));
+                bytes.reserve_exact(as_usize(length(&range)));
                 read_held(&local, &range, &mut bytes)?;
                 files.push((replicated, truncations));
                 ranges.push(range);
