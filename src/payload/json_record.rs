@@ -14,7 +14,7 @@ use super::json::checksum;
 use super::json_line::RecordTxnState;
 use super::node::Node;
 
-type Json = Box<RawValue>;
+type Json<'a> = &'a RawValue;
 
 /// A record with what its source says about it.
 pub struct ParsedRecord {
@@ -36,9 +36,10 @@ pub struct DecodedValue {
 }
 
 #[derive(Deserialize)]
-struct Described {
+struct Described<'a> {
     id: i32,
-    decoded: Json,
+    #[serde(borrow)]
+    decoded: Json<'a>,
     checksum: Option<u32>,
 }
 
@@ -46,7 +47,7 @@ struct Described {
 fn decoded(described: Option<&RawValue>) -> Result<Option<DecodedValue>, String> {
     let has_decoded = |json: &&RawValue| matches!(Node::read(json.get()), Ok(Node::Object(fields)) if fields.iter().any(|(name, _)| name == "decoded"));
     let Some(described) = described.filter(has_decoded) else { return Ok(None) };
-    let described: Described = serde_json::from_str(described.get())
+    let described: Described<'_> = serde_json::from_str(described.get())
         .map_err(|_| "`decoded` needs the whole numbers `id` and `checksum` as they were exported")?;
     let json = described.decoded.get().to_owned();
     let is_edited = described.checksum.map(|sum| Some(sum) != checksum(&json));
@@ -56,20 +57,21 @@ fn decoded(described: Option<&RawValue>) -> Result<Option<DecodedValue>, String>
 /// The fields of one object.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object such as {\"key\":\"k\",\"value\":\"v\"}")]
-pub struct JsonRecordFields {
-    key: Option<Json>,
+pub struct JsonRecordFields<'a> {
+    #[serde(borrow)]
+    key: Option<Json<'a>>,
     /// It must be present, so that no record becomes a tombstone by an oversight.
     #[serde(alias = "payload", deserialize_with = "Option::deserialize")]
-    value: Option<Json>,
-    headers: Option<Headers>,
+    value: Option<Json<'a>>,
+    headers: Option<Headers<'a>>,
     #[serde(alias = "ts")]
     timestamp_unix_ms: Option<i64>,
     partition: Option<i32>,
     transaction: Option<Transaction>,
-    key_schema: Option<Json>,
-    value_schema: Option<Json>,
+    key_schema: Option<Json<'a>>,
+    value_schema: Option<Json<'a>>,
     // These say where the record was read.
-    topic: Option<Json>,
+    topic: Option<Json<'a>>,
     #[serde(default, rename = "offset")]
     _offset: IgnoredAny,
     #[serde(default, rename = "broker")]
@@ -85,28 +87,29 @@ struct Transaction {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Header {
-    #[serde(alias = "key")]
-    name: Json,
-    value: Option<Json>,
+struct Header<'a> {
+    #[serde(borrow, alias = "key")]
+    name: Json<'a>,
+    value: Option<Json<'a>>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Binary {
-    base64: Json,
+struct Binary<'a> {
+    #[serde(borrow)]
+    base64: Json<'a>,
 }
 
 /// They keep their order, and names may repeat.
-struct Headers(Vec<Header>);
+struct Headers<'a>(Vec<Header<'a>>);
 
-impl<'de> Deserialize<'de> for Headers {
+impl<'de: 'a, 'a> Deserialize<'de> for Headers<'a> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         from.deserialize_any(Self(Vec::new()))
     }
 }
 
-impl<'de> Visitor<'de> for Headers {
+impl<'de: 'a, 'a> Visitor<'de> for Headers<'a> {
     type Value = Self;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -114,8 +117,7 @@ impl<'de> Visitor<'de> for Headers {
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut entries: A) -> Result<Self, A::Error> {
-        while let Some((name, value)) = entries.next_entry::<String, _>()? {
-            let name = serde_json::value::to_raw_value(&name).map_err(serde::de::Error::custom)?;
+        while let Some((name, value)) = entries.next_entry()? {
             self.0.push(Header { name, value });
         }
         Ok(self)
@@ -123,7 +125,7 @@ impl<'de> Visitor<'de> for Headers {
 
     /// kcat writes each name and then its value into one list.
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<Self, A::Error> {
-        while let Some(item) = items.next_element::<Json>()? {
+        while let Some(item) = items.next_element::<Json<'a>>()? {
             let header = if item.get().starts_with('"') {
                 let value = items.next_element()?;
                 value.map(|value| Header { name: item, value })
@@ -137,14 +139,14 @@ impl<'de> Visitor<'de> for Headers {
     }
 }
 
-impl JsonRecordFields {
+impl JsonRecordFields<'_> {
     pub fn parse(self) -> Result<ParsedRecord, String> {
         // A batch stores differences, which must not overflow.
         if self.timestamp_unix_ms.is_some_and(|timestamp| !(i64::MIN / 2..i64::MAX).contains(&timestamp)) {
             return Err("timestamp_unix_ms is out of range".to_owned());
         }
-        let optional = |json: Option<Json>| json.as_deref().map(bytes).transpose();
-        let header = |Header { name, value }| Ok((bytes(&name)?, optional(value)?));
+        let optional = |json: Option<Json<'_>>| json.map(bytes).transpose();
+        let header = |Header { name, value }| Ok((bytes(name)?, optional(value)?));
         let headers =
             self.headers.into_iter().flat_map(|Headers(all)| all).map(header).collect::<Result<_, String>>()?;
         let record = UnencodedRecord {
@@ -154,7 +156,7 @@ impl JsonRecordFields {
             timestamp_ms: self.timestamp_unix_ms,
         };
         let state = self.transaction.and_then(|transaction| transaction.state).unwrap_or(RecordTxnState::Committed);
-        let decoded = [decoded(self.key_schema.as_deref())?, decoded(self.value_schema.as_deref())?];
+        let decoded = [decoded(self.key_schema)?, decoded(self.value_schema)?];
         let topic = self.topic.and_then(|topic| serde_json::from_str(topic.get()).ok());
         Ok(ParsedRecord { record, partition: self.partition, topic, state, decoded })
     }
@@ -167,9 +169,9 @@ fn bytes(json: &RawValue) -> Result<Vec<u8>, String> {
     if json.get().starts_with('"') {
         return text(json).map(String::into_bytes).map_err(invalid);
     }
-    match serde_json::from_str::<Binary>(json.get()) {
+    match serde_json::from_str::<Binary<'_>>(json.get()) {
         Ok(Binary { base64 }) if json.get().starts_with('{') => {
-            let encoded = text(&base64).map_err(|_| "bad base64: it is not a string")?;
+            let encoded = text(base64).map_err(|_| "bad base64: it is not a string")?;
             BASE64_STANDARD.decode(encoded).map_err(|error| format!("bad base64: {error}"))
         }
         Ok(_) | Err(_) => compact(json.get()).map_err(invalid),
@@ -178,7 +180,7 @@ fn bytes(json: &RawValue) -> Result<Vec<u8>, String> {
 
 /// Leaves out blanks and needless escapes. Numbers keep their digits, and fields their order.
 pub(super) fn compact(mut json: &str) -> Result<Vec<u8>, serde_json::Error> {
-    let mut out = Vec::new();
+    let mut out = Vec::with_capacity(json.len());
     loop {
         let (plain, rest) = json.split_at(json.find('"').unwrap_or(json.len()));
         out.extend(plain.bytes().filter(|byte| !byte.is_ascii_whitespace()));

@@ -187,7 +187,7 @@ impl Reader {
                 state: RecordTxnState::Committed,
                 decoded: [None, None],
             },
-            Item::Object(fields) => fields.parse()?,
+            Item::Object(parsed) => parsed,
         };
         // Written again, it would be a committed record.
         if state != RecordTxnState::Committed {

@@ -5,9 +5,10 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 use memchr::{memchr, memchr_iter};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
 
 use oncelog_config::Utf8Reader;
-use oncelog_payload::json_record::JsonRecordFields;
+use oncelog_payload::json_record::{JsonRecordFields, ParsedRecord};
 
 use crate::table::warn;
 
@@ -26,7 +27,7 @@ pub(super) enum InputKind {
 
 pub(super) enum Item {
     Line(Vec<u8>),
-    Object(Box<JsonRecordFields>),
+    Object(ParsedRecord),
 }
 
 #[derive(Clone, Copy)]
@@ -175,16 +176,20 @@ impl InputSource {
             return Ok(None);
         }
         let line = self.read_line()?;
-        let fields = serde_json::from_slice(line.trim_ascii_end());
-        Ok(Some(Item::Object(fields.map_err(|error| self.explain(&error))?)))
+        self.parse(line.trim_ascii_end())
+    }
+
+    fn parse(&mut self, object: &[u8]) -> Result<Option<Item>, String> {
+        let fields: JsonRecordFields<'_> = serde_json::from_slice(object).map_err(|error| self.explain(&error))?;
+        Ok(Some(Item::Object(fields.parse()?)))
     }
 
     fn next_object(&mut self) -> Result<Option<Item>, String> {
         let mut counted =
             Counted { input: self.reader.by_ref().take(MAX_BYTES as u64), line_feeds: &mut self.line_feeds };
         // The parser reads nothing beyond the closing brace.
-        match Box::deserialize(&mut serde_json::Deserializer::from_reader(&mut counted)) {
-            Ok(fields) => Ok(Some(Item::Object(fields))),
+        match Box::<RawValue>::deserialize(&mut serde_json::Deserializer::from_reader(&mut counted)) {
+            Ok(object) => self.parse(object.get().as_bytes()),
             Err(_) if counted.input.limit() == 0 => Err(too_long()),
             Err(error) => Err(self.explain(&error)),
         }
