@@ -1,7 +1,9 @@
-"""Rows of share groups and of rebalances."""
+"""Rows of share groups, of rebalances, and of a broker with many groups."""
 
 # mypy: disable-error-code="import-not-found"
 
+import socket
+import struct
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -9,7 +11,7 @@ from functools import partial
 
 from confluent_kafka import Consumer, ShareConsumer
 from orders import fill, orders
-from stage import TIMEOUT_S, Family, Row, Stage, expect
+from stage import TIMEOUT_S, Family, Row, Stage, expect, fixture
 
 from conformance.lib.checks import until
 
@@ -20,6 +22,8 @@ HEARTBEAT_MS = 1000
 KAFKA_SETTINGS = [f"group.consumer.{least}heartbeat.interval.ms={HEARTBEAT_MS}" for least in ("", "min.")]
 SETTINGS = [f"groups.consumer_heartbeat_interval_ms={HEARTBEAT_MS}"]
 BALANCED_WITHIN_S = 30
+IDLE_GROUPS = 4_000
+OFFSET_COMMIT = 8
 
 
 def share(stage: Stage) -> None:
@@ -73,8 +77,46 @@ def rebalance(protocol: str, stage: Stage) -> None:
         until("the group is balanced again", is_balanced, BALANCED_WITHIN_S, poll_s=0.002)
 
 
+@fixture
+def idle_groups(stage: Stage) -> str:
+    """Each group has an offset in the same partition. A client library would need a consumer for each."""
+
+    def text(name: str) -> bytes:
+        return struct.pack(">h", len(name)) + name.encode()
+
+    topic = stage.topic(1)
+    stage.shell(f"seq 10 | oncelog produce {topic}")
+    offsets = struct.pack(">i", 1) + text(topic) + struct.pack(">iiq", 1, 0, 5) + text("")
+    with socket.create_connection(("127.0.0.1", stage.server.port)) as connection, connection.makefile("rb") as reader:
+        for number in range(stage.count(IDLE_GROUPS)):
+            member = struct.pack(">i", -1) + text("") + struct.pack(">q", -1)
+            request = struct.pack(">hhi", OFFSET_COMMIT, 2, number) + text("") + text(f"g-{number}") + member + offsets
+            connection.sendall(struct.pack(">i", len(request)) + request)
+            expect("the error code", reader.read(int.from_bytes(reader.read(4)))[-2:], bytes(2))
+    return topic
+
+
+def list_groups(stage: Stage) -> None:
+    idle_groups(stage)
+    stage.time_lines("oncelog group list | grep ^g-", stage.count(IDLE_GROUPS))
+
+
+def trace(stage: Stage) -> None:
+    stage.time_lines(f"oncelog trace {idle_groups(stage)}:0:7 | grep ':0:7'", 1)
+
+
+def scrape(stage: Stage) -> None:
+    idle_groups(stage)
+    stage.time_page("/metrics", "# TYPE oncelog_transactions_open ", 1, "admin")
+
+
+IDLE = [
+    Row("group list, many groups", list_groups),
+    Row("trace, many groups", trace, "trace"),
+    Row("scrape, many groups", scrape),
+]
 ROWS = [
     Row("share group", share, kafka=True),
     *(Row(f"rebalance, {name} protocol", partial(rebalance, name), kafka=True) for name in ("classic", "consumer")),
 ]
-FAMILIES = [Family("groups", ROWS, SETTINGS)]
+FAMILIES = [Family("groups", ROWS, SETTINGS), Family("idle-groups", IDLE, ["durability=relaxed"])]
