@@ -1,4 +1,4 @@
-"""Draws latency by percentile as SVG, with one panel for each steady load. Both axes are logarithmic."""
+"""Draws the rates of transactions as bars, and the latency of the steady loads by percentile, as SVG."""
 
 import html
 import math
@@ -26,6 +26,10 @@ polyline { fill: none; stroke-width: 2.2; stroke-linejoin: round }
 @media (prefers-color-scheme: dark) { text { fill: #e6edf3 } rect { fill: #0d1117 } path { stroke: #30363d } }
 """
 TITLE = "Milliseconds from the time at which a transaction is due until a consumer has it"
+RATES_TITLE = "Transactions a second"
+RATE_LOADS = {"tx-1": "1 producer", "tx-16": "16 producers", "tx-64": "64 producers"}
+NAMES = {"kafka": "Kafka", "kafka-tuned": "Kafka, tuned, no flush", "kafka-durable": "Kafka, tuned, with flush"}
+BARS_FROM, BAR_WIDTH = 190, 420
 
 # The milliseconds at each percentile.
 Curve = dict[str, float]
@@ -60,8 +64,36 @@ def _panel(title: str, curves: list[Curve], decades: range) -> list[str]:
     return parts
 
 
-def svg(results: Results) -> str | None:
-    """Returns None if no steady load was measured."""
+def _picture(title: str, width: int, height: int, parts: list[str]) -> str:
+    head = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}">',
+        f'<title>{title}</title><style>{STYLE}</style><rect width="100%" height="100%" rx="6"/>',
+    ]
+    return "\n".join([*head, *parts, "</svg>\n"])
+
+
+def rates(results: Results) -> str | None:
+    """Returns None if no rate was measured. The floor is left out, because it is no broker that one could run."""
+    brokers = [broker for broker in results.brokers if broker != "floor"]
+    found = {(broker, load): results.median(broker, load, "tx_per_s") or 0 for broker in brokers for load in RATE_LOADS}
+    if not (highest := max(found.values(), default=0)):
+        return None
+    parts, y = [_text(LINE_HEIGHT, 1.3 * LINE_HEIGHT, RATES_TITLE, 'class="title"')], 1.6 * LINE_HEIGHT
+    for load in (load for load in RATE_LOADS if any(found[broker, load] for broker in brokers)):
+        y += 1.3 * LINE_HEIGHT
+        parts.append(_text(LINE_HEIGHT, y, RATE_LOADS[load], 'class="title"'))
+        for number, broker in enumerate(brokers):
+            y += LINE_HEIGHT
+            length = BAR_WIDTH * found[broker, load] / highest
+            look = f'style="fill: {COLORS[number % len(COLORS)]}"'
+            parts.append(_text(BARS_FROM - 8, y, NAMES.get(broker, broker), 'text-anchor="end"'))
+            parts.append(f'<rect x="{BARS_FROM}" y="{y - 13:.0f}" width="{length:.0f}" height="17" {look}/>')
+            parts.append(_text(BARS_FROM + length + 6, y, f"{found[broker, load]:,.0f}"))
+    return _picture(RATES_TITLE, BARS_FROM + BAR_WIDTH + 70, round(y + LINE_HEIGHT), parts)
+
+
+def latency(results: Results) -> str | None:
+    """Returns None if no steady load was measured. Both axes are logarithmic."""
 
     def curve(broker: str, load: str) -> Curve:
         return {name: ms for name in POSITIONS if (ms := results.median(broker, load, f"seen_{name}_ms"))}
@@ -78,7 +110,7 @@ def svg(results: Results) -> str | None:
         row, column = divmod(number, COLUMNS)
         x = MARGIN + column * CELL_WIDTH
         y = (row + 2) * LINE_HEIGHT
-        parts += [_line(number, [(x, y), (x + 30, y)]), _text(x + 38, y + 4, broker)]
+        parts += [_line(number, [(x, y), (x + 30, y)]), _text(x + 38, y + 4, NAMES.get(broker, broker))]
     top = (math.ceil(len(brokers) / COLUMNS) + 3) * LINE_HEIGHT
     for number, load in enumerate(loads):
         row, column = divmod(number, COLUMNS)
@@ -88,8 +120,4 @@ def svg(results: Results) -> str | None:
         parts += [*_panel(title, [curve(broker, load) for broker in brokers], decades), "</g>"]
     width = COLUMNS * CELL_WIDTH + 10
     height = top + math.ceil(len(loads) / COLUMNS) * CELL_HEIGHT - LINE_HEIGHT
-    head = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}">',
-        f'<title>{TITLE}</title><style>{STYLE}</style><rect width="100%" height="100%" rx="6"/>',
-    ]
-    return "\n".join([*head, *parts, "</svg>\n"])
+    return _picture(TITLE, width, height, parts)

@@ -87,9 +87,9 @@ class Results:
     def cell(self, broker: str, load: str, figure: str) -> str:
         """Returns the median, with the lowest and the highest round."""
         values = self.values(broker, load, figure)
-        spread = f" ({_number(min(values))} to {_number(max(values))})" if len(values) > 1 else ""
+        spread = f" ({number(min(values))} to {number(max(values))})" if len(values) > 1 else ""
         has_failed = any(sample.failure for sample in self.rounds(broker, load))
-        return _number(self.median(broker, load, figure)) + spread + ("†" if has_failed else "")
+        return number(self.median(broker, load, figure)) + spread + ("†" if has_failed else "")
 
     @property
     def floor_spread(self) -> float | None:
@@ -98,7 +98,7 @@ class Results:
         return max((max(values) / min(values) - 1 for values in rates), default=None)
 
 
-def _number(value: float | None) -> str:
+def number(value: float | None) -> str:
     if value is None:
         return ""
     if value < 1:
@@ -106,7 +106,7 @@ def _number(value: float | None) -> str:
     return f"{value:.1f}" if value < 10 else f"{value:,.0f}"
 
 
-def _table(labels: Sequence[str], columns: Sequence[str], rows: list[list[str]]) -> str:
+def table(labels: Sequence[str], columns: Sequence[str], rows: list[list[str]]) -> str:
     """Leaves out the rows that have no figures."""
     rows = [row for row in rows if any(row[len(labels) :])]
     if not rows:
@@ -123,8 +123,8 @@ def _saturated(results: Results) -> str:
     memory = ["peak memory under these loads, MiB"]
     for broker in results.brokers:
         peaks = [peak for load in SATURATED if (peak := results.median(broker, load, "peak_mib"))]
-        memory.append(_number(max(peaks, default=None)))
-    return _table(["Load"], results.brokers, [*rows, memory])
+        memory.append(number(max(peaks, default=None)))
+    return table(["Load"], results.brokers, [*rows, memory])
 
 
 def _steady(results: Results) -> str:
@@ -133,7 +133,7 @@ def _steady(results: Results) -> str:
         for broker in results.brokers:
             cells = [results.cell(broker, load, figure) for figure in STEADY_COLUMNS.values()]
             rows.append([f"`{load}`", broker, *cells])
-    return _table(["Load", "Broker"], list(STEADY_COLUMNS), rows)
+    return table(["Load", "Broker"], list(STEADY_COLUMNS), rows)
 
 
 def _aborts(results: Results) -> str:
@@ -145,7 +145,7 @@ def _aborts(results: Results) -> str:
             ratios = [f"{rate / without:.2f}" if without and rate is not None else "" for rate in rates]
             rows.append([library, broker, results.cell(broker, loads[0], "tx_per_s"), *ratios])
     ratios = [f"With {percent} % aborts, to that" for percent in ABORT_PERCENTS[1:]]
-    return _table(["Client", "Broker"], ["Transactions/s without aborts", *ratios], rows)
+    return table(["Client", "Broker"], ["Transactions/s without aborts", *ratios], rows)
 
 
 def markdown(results: Results) -> str:

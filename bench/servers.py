@@ -8,7 +8,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -150,26 +150,40 @@ def cluster(program: Path, settings: Sequence[str], log: Path, has_tls: bool) ->
         yield server
 
 
+@dataclass(frozen=True)
+class ThreeBrokers:
+    primary: Database
+    standby: Database
+    # The first to start is the leader.
+    brokers: list[Server]
+
+
+def await_standby(primary: Database, name: str) -> None:
+    query = f"SELECT sync_state FROM pg_stat_replication WHERE application_name = '{name}'"
+    until("the standby confirms", lambda: primary.sql(query) == "sync")
+
+
 @contextlib.contextmanager
-def three_brokers(program: Path, settings: Sequence[str], log: Path, _has_tls: bool) -> Iterator[Server]:
+def cluster_of_three(program: Path, settings: Sequence[str], log: Path) -> Iterator[ThreeBrokers]:
     """Runs a cluster as for production, with a synchronous standby. All its files are on the disk."""
     with (
-        scratch() as folder,
+        scratch() as bucket,
         Database(log.with_name("postgres.log")) as primary,
-        Database(log.with_name("standby.log"), primary),
+        Database(log.with_name("standby.log"), primary) as standby,
+        contextlib.ExitStack() as running,
     ):
         primary.sql("ALTER SYSTEM SET synchronous_standby_names = '*'")
         primary.sql("SELECT pg_reload_conf()")
-        until("the standby confirms", lambda: primary.sql("SELECT sync_state FROM pg_stat_replication") == "sync")
-        (folder / "bucket").mkdir()
-        shared = [f"cluster.database={primary.url}", f"cluster.bucket=file://{folder}/bucket", *settings]
-        with contextlib.ExitStack() as running:
-            # The first to start becomes the leader.
-            leader, *_ = [
-                running.enter_context(oncelog(program, [*shared, f"cluster.node_id={node}"], log, False))
-                for node in (1, 2, 3)
-            ]
-            yield Server(leader.port, 0, folder)
+        await_standby(primary, "walreceiver")
+        shared = [f"cluster.database={primary.url}", f"cluster.bucket=file://{bucket}", *settings]
+        brokers = [oncelog(program, [*shared, f"cluster.node_id={node}"], log, False) for node in (1, 2, 3)]
+        yield ThreeBrokers(primary, standby, [running.enter_context(broker) for broker in brokers])
+
+
+@contextlib.contextmanager
+def three_brokers(program: Path, settings: Sequence[str], log: Path, _has_tls: bool) -> Iterator[Server]:
+    with cluster_of_three(program, settings, log) as running:
+        yield replace(running.brokers[0], pid=0)
 
 
 @contextlib.contextmanager

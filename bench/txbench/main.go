@@ -54,6 +54,7 @@ var (
 	span       = flag.Int("span", 2, "partitions of a transaction")
 	size       = flag.Int("size", 1024, "bytes of a record's value")
 	rate       = flag.Float64("rate", 100, "steady: transactions a second of all producers; flow: MB a second")
+	limit      = flag.Float64("limit", 0, "tx, light: the most transactions a second; it says on stderr when it begins to measure")
 	expire     = flag.Bool("expire", false, "flow: deletes the written records every second")
 	segment    = flag.String("segment", "", "segment.bytes of the topic (default: the broker's)")
 	warm       = flag.Int("warm", 0, "seconds of the same load before the measured time")

@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log"
+	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -50,7 +52,10 @@ func saturate(newProducer func(number int) transaction) figures {
 	var commits, transactions latencies
 	measured := windowAfter(time.Now())
 	running := start(*producers, func(number int) {
+		due := time.Now().Add(timeOf(number))
 		for lowest := number + 1; !measured.isOver(); lowest++ {
+			time.Sleep(time.Until(due))
+			due = due.Add(timeOf(*producers))
 			began := time.Now()
 			flushed := transact[number](lowest)
 			if now := time.Now(); measured.has(now) {
@@ -61,6 +66,9 @@ func saturate(newProducer func(number int) transaction) figures {
 	})
 	time.Sleep(time.Until(measured.begin))
 	consumed.Store(0)
+	if *limit > 0 {
+		fmt.Fprintln(os.Stderr, "measuring")
+	}
 	out := measured.spent()
 	if *readers > 0 {
 		out["consumed_percent"] = 100 * float64(consumed.Load()) / float64(transactions.count()**records**readers)
@@ -227,4 +235,12 @@ func consume(total int) float64 {
 		count += poll(client).NumRecords()
 	}
 	return float64(total**size) / 1e6 / time.Since(began).Seconds()
+}
+
+// timeOf returns how long that many transactions must take under the limit.
+func timeOf(transactions int) time.Duration {
+	if *limit == 0 {
+		return 0
+	}
+	return time.Duration(float64(transactions) / *limit * float64(time.Second))
 }
