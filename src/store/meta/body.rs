@@ -1,5 +1,6 @@
 //! Encodes and decodes the `body` columns. docs/contributing/format.md describes each field.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use oncelog_engine::coordinator::OffsetKey;
@@ -353,7 +354,7 @@ pub(super) fn put_history(out: &mut RowWriter, row: &HistoryRow) {
     match row {
         HistoryRow::Waiting(record) => {
             put_no_markers(out, HISTORY_ID, nobody, record.wall_ms);
-            out.u8(0).i32(record.incarnation).blob(&lz4_flex::compress_prepend_size(&record.json));
+            out.u8(0).i32(record.incarnation).blob_of(|out| put_lz4(out, &record.json));
         }
         HistoryRow::Unbroken { is_relaxed } => {
             put_no_markers(out, HISTORY_ID, nobody, 0);
@@ -364,6 +365,22 @@ pub(super) fn put_history(out: &mut RowWriter, row: &HistoryRow) {
             out.u8(2).text(group.as_str());
         }
     }
+}
+
+/// Writes the length and one block. A single entry hardly shrinks, and compressing it would take a tenth of a transaction's
+/// instructions, as `bench counts` shows. So a short block is one run of literals.
+fn put_lz4(out: &mut RowWriter, json: &[u8]) {
+    const SHORT_BYTES: Range<usize> = 15..512;
+    if !SHORT_BYTES.contains(&json.len()) {
+        out.raw(&lz4_flex::compress_prepend_size(json));
+        return;
+    }
+    // The token stands for the first 15 literals. Further bytes add to that count, until one is below 255.
+    out.raw(&u32::try_from(json.len()).unwrap_or(u32::MAX).to_le_bytes()).u8(0xf0);
+    for counted in (SHORT_BYTES.start..=json.len()).step_by(255) {
+        out.u8(u8::try_from(json.len() - counted).unwrap_or(u8::MAX));
+    }
+    out.raw(json);
 }
 
 fn history(from: &mut RowReader<'_>, order: u64, wall_ms: i64) -> Option<HistoryRow> {

@@ -953,3 +953,19 @@ fn unfinished_transactions_share_the_table_of_decisions() {
         assert!((bytes.len() + 1..longer.len()).all(|cut| body::owed(0, &longer[..cut]).is_none()), "{stage:?}");
     }
 }
+
+#[test]
+fn a_waiting_row_of_any_length_is_an_lz4_block() {
+    use oncelog_engine::coordinator::history::HistoryRow;
+    use oncelog_engine::history::UnwrittenHistoryRow;
+    for length in 0..600 {
+        let json = (0..=250).cycle().take(length).collect();
+        let row = HistoryRow::Waiting(Arc::new(UnwrittenHistoryRow { order: 41, incarnation: 3, wall_ms: 0, json }));
+        let mut out = RowWriter::versioned(0);
+        body::put_history(&mut out, &row);
+        assert!(
+            matches!(body::owed(41, &out.finish()[1..]), Some(body::Owed::History(read)) if read == row),
+            "{length}"
+        );
+    }
+}
