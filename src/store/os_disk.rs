@@ -28,7 +28,7 @@ pub struct OsDisk {
     /// Its type. This is asked once, because a file server that is away cannot answer.
     file_system: Option<i128>,
     sync_all: SyncAll,
-    open_logs: usize,
+    sizes: StoreSizes,
     reclaimer: SpaceReclaimer,
 }
 
@@ -62,8 +62,11 @@ impl OsDisk {
             root_fd: Arc::new(root_fd),
             access: OFlags::RDWR,
             sync_all: SyncAll::default(),
-            // The other half is for connections and all other files.
-            open_logs: open_files_limit() / 2,
+            sizes: StoreSizes {
+                // The other half is for connections and all other files.
+                open_logs: open_files_limit() / 2,
+                ..StoreSizes::for_pages_of(rustix::param::page_size() as u64)
+            },
             reclaimer: SpaceReclaimer::default(),
         })
     }
@@ -160,7 +163,7 @@ impl Disk for OsDisk {
     }
 
     fn sizes(&self) -> StoreSizes {
-        StoreSizes { open_logs: self.open_logs, ..StoreSizes::for_pages_of(rustix::param::page_size() as u64) }
+        self.sizes
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
