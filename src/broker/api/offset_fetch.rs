@@ -4,6 +4,7 @@ mod response;
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use kafka_protocol::messages::OffsetFetchRequest;
 use kafka_protocol::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
@@ -25,6 +26,8 @@ use super::topic_keys::Named;
 
 /// The first version that fetches several groups at once (O-631).
 pub(super) const BATCHED: i16 = 8;
+/// This many groups are looked up together, so that they share a turn of the coordinator.
+const GROUPS_PER_TURN: usize = 16;
 
 /// The request for one group. Without `topics` it selects every partition that has an offset (O-625).
 struct GroupQuery {
@@ -70,28 +73,40 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         let found = Arc::clone(&ctx.broker).group_statuses(ids, rights.permissions().clone(), &ctx.config);
         statuses = Box::pin(found).await.unwrap_or_default();
     }
-    for query in queries {
-        if requested.is_empty() {
-            call.trace_group(&query.group);
-        }
-        let first = requested.insert(query.group.clone());
-        let found = match rights.group(Operation::Describe, &query.group).and_then(|()| list.admit(0)) {
-            Err(refusal) => refused(query, refusal),
-            Ok(()) if first => look_up(ctx, call, query, require_stable).await,
+    let mut queries = queries.into_iter().peekable();
+    while queries.peek().is_some() {
+        let mut lookups = Vec::new();
+        for query in queries.by_ref().take(GROUPS_PER_TURN) {
+            if requested.is_empty() {
+                call.trace_group(&query.group);
+            }
             // A repeated group is refused, because each entry would add all its offsets to the response.
-            Ok(()) => refused(query, Refusal::InvalidRequest),
-        };
-        let status = (wants_status && found.topics.is_ok()).then(|| statuses.remove(&GroupId::from(&*found.group)));
-        let fields = status.flatten().into_iter().flat_map(|status| {
-            let (details, lag) = (status.encode_details(), status.encode_lag());
-            [(GroupStatus::TAG, status.encode()), (GroupStatus::DETAILS_TAG, details), (GroupStatus::LAG_TAG, lag)]
-        });
-        let fields = fields.map(|(tag, bytes)| (tag, bytes.into())).collect();
-        if call.version < BATCHED {
-            return call
-                .encode(&response::single_group(call.version, found, &mut codes).with_unknown_tagged_fields(fields));
+            let once = if requested.insert(query.group.clone()) { Ok(()) } else { Err(Refusal::InvalidRequest) };
+            let verdict = rights.group(Operation::Describe, &query.group).and_then(|()| list.admit(0)).and(once);
+            lookups.push(async move {
+                match verdict {
+                    Ok(()) => look_up(ctx, call, query, require_stable).await,
+                    Err(refusal) => refused(query, refusal),
+                }
+            });
         }
-        list.push(&response::batched_group(found, &mut codes).with_unknown_tagged_fields(fields))?;
+        for mut found in join_all(lookups).await {
+            if let Some(Err(refusal)) = found.topics.is_ok().then(|| list.admit(0)) {
+                found = refused(GroupQuery { group: found.group, member: None, topics: None }, refusal);
+            }
+            let status = (wants_status && found.topics.is_ok()).then(|| statuses.remove(&GroupId::from(&*found.group)));
+            let fields = status.flatten().into_iter().flat_map(|status| {
+                let (details, lag) = (status.encode_details(), status.encode_lag());
+                [(GroupStatus::TAG, status.encode()), (GroupStatus::DETAILS_TAG, details), (GroupStatus::LAG_TAG, lag)]
+            });
+            let fields = fields.map(|(tag, bytes)| (tag, bytes.into())).collect();
+            if call.version < BATCHED {
+                return call.encode(
+                    &response::single_group(call.version, found, &mut codes).with_unknown_tagged_fields(fields),
+                );
+            }
+            list.push(&response::batched_group(found, &mut codes).with_unknown_tagged_fields(fields))?;
+        }
     }
     Ok(list.finish())
 }
