@@ -17,6 +17,8 @@ use crate::{LineageCaller, LineageError, LineageReader, mover};
 
 /// Aborts that have sent no offsets are kept for the next commit of their id.
 const KEPT_ABORTS: usize = 256;
+/// Up to this many groups are each asked for their rules. The list of those with configs needs a permission on the cluster.
+const FEW_GROUPS: usize = 64;
 
 struct ForwardSearch<'a> {
     search: TraceSearch<'a>,
@@ -33,7 +35,7 @@ pub async fn forward(
     rule: &TraceRule,
     caller: &LineageCaller<'_>,
 ) -> Result<RecordTrace, LineageError> {
-    let search = TraceSearch::new(reader, place, rule, caller).await?;
+    let mut search = TraceSearch::new(reader, place, rule, caller).await?;
     // The history that is opened afterwards has every move that led to these offsets.
     let mut offsets = SortedMap::new();
     let mut groups = search.reader.cluster.groups().await?;
@@ -47,6 +49,9 @@ pub async fn forward(
     }
     if let Some(group) = rule.group.as_ref().filter(|group| offsets.get(*group).is_none_or(SortedMap::is_empty)) {
         return Err(LineageError::Unanswerable(format!("the group {group:?} has no offsets")));
+    }
+    if offsets.len() > FEW_GROUPS {
+        search.configured_groups = search.reader.cluster.configured_groups().await?.map(FromIterator::from_iter);
     }
     let mut forward = ForwardSearch { search, offsets, aborts: VecDeque::new(), ruled: 0 };
     let mut history = match HistoryReader::open(&mut forward.search.reader.cluster).await {

@@ -18,7 +18,7 @@ use oncelog_client::{ClientError, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::access::ResourceType;
 use oncelog_engine::batch::BatchHeader;
 use oncelog_engine::history::{HistoryEntry, OffsetSpan, TopicSpans};
-use oncelog_engine::{Offset, Producer, RecordLocation};
+use oncelog_engine::{Offset, Producer, RecordLocation, SortedSet};
 use oncelog_payload::{IdSource, RecordPart, RecordSearch, SchemaFramed, SearchFilter, SearchVerdict, ShownRecord};
 
 use crate::audit::{AuditQuestion, AuditRule, FindingVerdict, audit_record};
@@ -238,6 +238,8 @@ struct TraceSearch<'a> {
     rule: &'a TraceRule,
     nodes: Vec<TraceNode>,
     notes: Vec<String>,
+    /// The only groups that can have a stored rule, if that is known.
+    configured_groups: Option<SortedSet<String>>,
 }
 
 impl<'a> TraceSearch<'a> {
@@ -249,7 +251,14 @@ impl<'a> TraceSearch<'a> {
     ) -> Result<Self, LineageError> {
         let (record, note) = record_at(reader, place).await?;
         let nodes = vec![TraceNode { record, ..TraceNode::default() }];
-        Ok(Self { reader, caller, rule, nodes, notes: Vec::from_iter(note.map(str::to_owned)) })
+        Ok(Self {
+            reader,
+            caller,
+            rule,
+            nodes,
+            notes: Vec::from_iter(note.map(str::to_owned)),
+            configured_groups: None,
+        })
     }
 
     fn note(&mut self, sentence: String) {
@@ -287,7 +296,7 @@ impl<'a> TraceSearch<'a> {
         let mut rules = Vec::new();
         if rule.matching.is_some() && named.as_ref().is_none_or(|named| named == group) {
             rules.push(rule.clone());
-        } else {
+        } else if self.configured_groups.as_ref().is_none_or(|groups| groups.contains(group)) {
             // One that does not parse has the state `failing`, and says why there.
             rules.extend(self.reader.cluster.stored_audits(group).await?.iter().filter_map(|it| it.rule.parse().ok()));
             rules.retain(|rule| {
