@@ -101,12 +101,20 @@ pub async fn missing_inputs(
 /// A group that has not reached the original gets both too.
 async fn other_readers(reader: &mut LineageReader, own: &str, topic: &str) -> Result<Vec<String>, ClientError> {
     let mut others = Vec::new();
-    for group in reader.cluster.groups().await?.into_iter().filter(|group| group.name != own) {
-        let parts: Result<Vec<PartitionName>, _> = if group.kind == "share" {
-            reader.cluster.start_offsets(&group.name).await.map(|all| all.into_keys().collect())
-        } else {
-            reader.cluster.all_committed(&group.name).await.map(|all| all.into_keys().collect())
-        };
+    let (sharing, consuming): (Vec<_>, Vec<_>) = reader
+        .cluster
+        .groups()
+        .await?
+        .into_iter()
+        .filter(|group| group.name != own)
+        .partition(|group| group.kind == "share");
+    let committed = reader.cluster.all_committed_of(&consuming).await.into_iter();
+    let mut read: Vec<Result<Vec<PartitionName>, ClientError>> =
+        committed.map(|all| Ok(all?.into_keys().collect())).collect();
+    for group in &sharing {
+        read.push(reader.cluster.start_offsets(&group.name).await.map(|all| all.into_keys().collect()));
+    }
+    for (group, parts) in consuming.into_iter().chain(sharing).zip(read) {
         let may_read = match parts {
             Err(failure) if failure.code() == Some(GROUP_ID_NOT_FOUND) => false,
             Err(failure) if failure.code() == Some(GROUP_AUTHORIZATION_FAILED) => true,
@@ -114,6 +122,7 @@ async fn other_readers(reader: &mut LineageReader, own: &str, topic: &str) -> Re
         };
         others.extend(may_read.then_some(group.name));
     }
+    others.sort();
     Ok(others)
 }
 
