@@ -46,7 +46,7 @@ def finding(stage: Stage) -> None:
     stage.begins()
     load.write(writer, "orders", 10)
     stage.fires()
-    mend = {"mend the service first": payments.clear}
+    mend = {"fix the service first": payments.clear}
     stage.follow(mend, cases=["Results are missing"], finds={"TOPIC": r"  (orders):"})
     stage.clears()
     payments[b"cancelled"] = 0
