@@ -52,6 +52,13 @@ class Server:
             raise CheckFailed("the broker has ended")
         return int(rest.split()[0]) / 1024
 
+    def compiling_s(self) -> float:
+        """Returns the CPU time of the compilers in all nodes of a Kafka."""
+        pids = [int(path.read_text()) for path in self.data.parents[1].glob("*/pid")]
+        threads = [path.read_text() for pid in pids for path in Path(f"/proc/{pid}/task").glob("*/stat")]
+        ticks = sum(int(stat.rpartition(")")[2].split()[11]) for stat in threads if "CompilerThre" in stat)
+        return ticks / os.sysconf("SC_CLK_TCK")
+
     def await_removal(self, topic: str) -> None:
         until("Kafka has removed the files of a load", lambda: not any(self.data.glob(f"{topic}-*")))
 
