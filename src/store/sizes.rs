@@ -35,7 +35,7 @@ impl StoreSizes {
     pub const REAL: Self = Self {
         new_half_bytes: 128 << 10,
         entry_bytes: 64 << 10,
-        settle_bytes: 4 << 20,
+        settle_bytes: 16 << 20,
         write_back_bytes: 512 << 10,
         recent_slots: 128,
         slot_bytes: 980,
