@@ -29,7 +29,7 @@ const TURNS: &str = "coordinator turns";
 /// What the binary of `packaging/build --pgo` may need with one producer, whose transactions share nothing and so are
 /// all alike. Lower a limit when its count falls.
 const BUDGET: [(&str, f64); 5] =
-    [(INSTRUCTIONS, 189_000.0), (ALLOCATIONS, 86.0), (CLOCK_READS, 44.0), (WRITES, 16.5), (TURNS, 3.2)];
+    [(INSTRUCTIONS, 170_000.0), (ALLOCATIONS, 64.0), (CLOCK_READS, 42.0), (WRITES, 16.5), (TURNS, 3.2)];
 
 type Counts = BTreeMap<&'static str, f64>;
 
