@@ -5,7 +5,6 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 use memchr::{memchr, memchr_iter};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::value::RawValue;
 
 use oncelog_config::Utf8Reader;
 use oncelog_payload::json_record::{JsonRecordFields, ParsedRecord};
@@ -185,13 +184,15 @@ impl InputSource {
     }
 
     fn next_object(&mut self) -> Result<Option<Item>, String> {
-        let mut counted =
-            Counted { input: self.reader.by_ref().take(MAX_BYTES as u64), line_feeds: &mut self.line_feeds };
-        // The parser reads nothing beyond the closing brace.
-        match Box::<RawValue>::deserialize(&mut serde_json::Deserializer::from_reader(&mut counted)) {
-            Ok(object) => self.parse(object.get().as_bytes()),
-            Err(_) if counted.input.limit() == 0 => Err(too_long()),
-            Err(error) => Err(self.explain(&error)),
+        let mut copied = Copied { input: self.reader.by_ref().take(MAX_BYTES as u64), bytes: Vec::new() };
+        // This only finds the object's end, and reads nothing beyond it. `parse` says better what is wrong with it.
+        let found = IgnoredAny::deserialize(&mut serde_json::Deserializer::from_reader(&mut copied));
+        let (is_at_limit, object) = (copied.input.limit() == 0, copied.bytes);
+        self.line_feeds += memchr_iter(b'\n', &object).count();
+        match found {
+            Err(_) if is_at_limit => Err(too_long()),
+            Err(error) if error.is_io() => Err(self.explain(&error)),
+            Ok(_) | Err(_) => self.parse(&object),
         }
     }
 
@@ -243,15 +244,16 @@ fn too_long() -> String {
     format!("it is longer than {} MiB", MAX_BYTES >> 20)
 }
 
-struct Counted<'a, R> {
+/// Keeps a copy of what is read.
+struct Copied<R> {
     input: R,
-    line_feeds: &'a mut usize,
+    bytes: Vec<u8>,
 }
 
-impl<R: Read> Read for Counted<'_, R> {
+impl<R: Read> Read for Copied<R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let count = self.input.read(into)?;
-        *self.line_feeds += memchr_iter(b'\n', into.get(..count).unwrap_or_default()).count();
+        self.bytes.extend_from_slice(into.get(..count).unwrap_or_default());
         Ok(count)
     }
 }

@@ -62,7 +62,7 @@ fn a_saved_file_gives_the_records_of_a_clean_one_and_a_note() {
 #[test]
 fn a_file_that_cannot_be_read_is_refused_with_its_cause() {
     let broker = TestBroker::start();
-    let files: [(&str, Vec<u8>, &str); 9] = [
+    let files: [(&str, Vec<u8>, &str); 10] = [
         ("", b"\xff\xfe\0\0a\0\0\0".into(), "save it as UTF-8"),
         ("", b"a\ns\xf6hne\n".into(), "line 2: "),
         ("", b"s\xf6hne\n".into(), "--raw keeps every byte"),
@@ -72,6 +72,7 @@ fn a_file_that_cannot_be_read_is_refused_with_its_cause() {
         (" --json", "[{\"value\":1}\n{\"value\":2}]".into(), "line 2: a comma is missing"),
         (" --json", "[{\"value\":1}".into(), "ends before its array"),
         (" --json", "{\n\"value\":1,\n\"id\":2}".into(), "line 3: unknown field `id`"),
+        (" --json", "{\n\"value\":1,\n}".into(), "line 3: trailing comma"),
     ];
     for (flags, input, cause) in files {
         let (has_succeeded, said) = produce(&broker, &format!("t --transactional-id x{flags}"), &input);
