@@ -107,7 +107,7 @@ def trace(stage: Stage) -> None:
 
 def scrape(stage: Stage) -> None:
     idle_groups(stage)
-    stage.time_page("/metrics", "# TYPE oncelog_transactions_open ", 1, "admin")
+    stage.time_page("/metrics", "# TYPE oncelog_group_lag_records ", 1, "admin")
 
 
 IDLE = [
